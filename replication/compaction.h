@@ -24,8 +24,11 @@
  *     which may have the only intact copy of a batch.
  *  7. Only the truncation shows which transactions it opens again. A replica therefore checks its own log right after
  *     it, before it leads or a fetch can make it count as in sync.
- *  8. A follower needs a response for the check of invariant 6. Until then its fetches say `may_discard`, and do not
- *     bring it into the ISR. */
+ *  8. A follower needs a response for the checks of invariants 6 and 9. Until then its fetches say `may_discard`, and
+ *     do not bring it into the ISR.
+ *  9. Two leaders of a mirrored partition can copy the same offsets and epochs before and after the source compacts
+ *     them, and a failover can lose the records in favour of which it did. A follower outside the ISR and the ELR
+ *     therefore truncates the source's uncommitted records, if its log or a new leader's may have gaps among them. */
 #ifndef STELE_REPLICATION_COMPACTION_H
 #define STELE_REPLICATION_COMPACTION_H
 

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "replication/guard.h"
 
-enum { GUARD_REJECTS_RAISED_EPOCH = 3423 };
+enum { GUARD_REJECTS_RAISED_EPOCH = 3423, GUARD_REFETCHES_COMPACTED_COPY = 3442 };
 
 void stele_follower_init(struct stele_follower *follower, int32_t node_id,
                          const struct stele_follower_settings *settings)
@@ -64,6 +64,7 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     }
     follower->partition_epoch = state->partition_epoch;
     follower->unclean_epoch = state->unclean_epoch;
+    follower->mirror_state = state->mirror_state;
     follower->is_relied_on =
         (stele_node_set_has(&state->isr, follower->node_id) || stele_node_set_has(&state->elr, follower->node_id)) &&
         (state->mirror_state != STELE_FOLLOWER_MIRROR_TRUNCATING || !STELE_GUARD(327));
@@ -95,12 +96,16 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     }
 }
 
-/* What retention took already is no loss: a cut may go below the start of a log. What was cleaned is committed,
- * also when a crash has taken the high watermark back. */
+/* What was cleaned is committed, also when a crash has taken the high watermark back. */
+static int64_t committed_end(const struct stele_log_view *log)
+{
+    return stele_max_i64(log->high_watermark, stele_min_i64(log->cleaned_offset, log->end_offset));
+}
+
+/* What retention took already is no loss: a cut may go below the start of a log. */
 static bool loses_committed(const struct stele_log_view *log, int64_t cut_offset)
 {
-    const int64_t committed = stele_max_i64(log->high_watermark, stele_min_i64(log->cleaned_offset, log->end_offset));
-    return stele_max_i64(cut_offset, log->start_offset) < committed;
+    return stele_max_i64(cut_offset, log->start_offset) < committed_end(log);
 }
 
 /* All that this log holds is behind what it shares with the leader: it begins where the leader does. Cut to where the
@@ -130,6 +135,22 @@ bool stele_follower_may_have_diverged(const struct stele_follower *follower, con
 static bool is_unchecked(const struct stele_follower *follower, const struct stele_log_view *log)
 {
     return log->start_offset < log->end_offset && follows_unclean_election(follower, log) && !follower->is_relied_on;
+}
+
+/* Invariant 9 of compaction.h. A mirror's truncation is left to invariant 6, because its followers stay in the ISR. */
+static bool has_unchecked_copy(const struct stele_follower *follower, const struct stele_log_view *log)
+{
+    const bool is_promoted_since = (int64_t)follower->leader_epoch - log->last_epoch >= STELE_FOLLOWER_PROMOTION_EPOCHS;
+    const bool is_copy = follower->mirror_state != 0 || is_promoted_since;
+    return is_copy && follower->mirror_state != STELE_FOLLOWER_MIRROR_TRUNCATING && !follower->is_relied_on &&
+           follower->agreed_epoch != follower->leader_epoch && committed_end(log) < log->end_offset &&
+           STELE_GUARD(GUARD_REFETCHES_COMPACTED_COPY);
+}
+
+static bool must_refetch_copy(const struct stele_follower *follower, const struct stele_follower_event *event)
+{
+    const int64_t gaps_below = stele_max_i64(event->log.marks.gaps_below, event->answer.marks.gaps_below);
+    return has_unchecked_copy(follower, &event->log) && gaps_below > committed_end(&event->log);
 }
 
 /* Invariants 4 and 6 of compaction.h. True: the update is now a restart. */
@@ -166,6 +187,24 @@ static void refill_without_marker(struct stele_follower *follower, const struct 
     update->refill = STELE_REFILL_UNCLEAN;
 }
 
+static void truncate_to(struct stele_follower *follower, const struct stele_follower_event *event, int64_t cut_offset,
+                        struct stele_follower_update *update)
+{
+    /* The leader deleted all that it could be compared with: what is below is as unknown as what is above, and a start
+     * that is not on the disk when the power fails would bring it back. */
+    bool shares_nothing = cut_offset < event->log.start_offset || cut_offset <= event->answer.log_start_offset;
+    /* A start that the old leader set would hide what the new one wrote below it, and pass for committed. */
+    shares_nothing |= cut_offset == event->log.start_offset && follows_unclean_election(follower, &event->log);
+    if (shares_nothing && event->answer.log_start_offset >= 0) {
+        start_over(follower, event, update);
+        return;
+    }
+    begin_generation(follower);
+    update->has_cut = true;
+    update->cut_offset = cut_offset;
+    update->lost_committed = loses_committed(&event->log, cut_offset);
+}
+
 /* Rule 3.3.3. The leader's (epoch, end) and what this log has of that epoch. */
 static void cut(struct stele_follower *follower, const struct stele_follower_event *event,
                 struct stele_follower_update *update)
@@ -188,19 +227,7 @@ static void cut(struct stele_follower *follower, const struct stele_follower_eve
     } else {
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_CUT);
     }
-    /* The leader deleted all that it could be compared with: what is below is as unknown as what is above, and a start
-     * that is not on the disk when the power fails would bring it back. */
-    bool shares_nothing = cut_offset < event->log.start_offset || cut_offset <= event->answer.log_start_offset;
-    /* A start that the old leader set would hide what the new one wrote below it, and pass for committed. */
-    shares_nothing |= cut_offset == event->log.start_offset && follows_unclean_election(follower, &event->log);
-    if (shares_nothing && event->answer.log_start_offset >= 0) {
-        start_over(follower, event, update);
-        return;
-    }
-    begin_generation(follower);
-    update->has_cut = true;
-    update->cut_offset = cut_offset;
-    update->lost_committed = loses_committed(&event->log, cut_offset);
+    truncate_to(follower, event, cut_offset, update);
 }
 
 static void take_diverging(struct stele_follower *follower, const struct stele_follower_event *event,
@@ -380,7 +407,10 @@ static void take_answer(struct stele_follower *follower, const struct stele_foll
         return;
     }
     enum stele_err err = event->answer.err;
-    if (err == STELE_OK) {
+    if (err == STELE_OK && must_refetch_copy(follower, event)) {
+        end_delay(follower);
+        truncate_to(follower, event, committed_end(&event->log), update);
+    } else if (err == STELE_OK) {
         const struct stele_epoch_end *diverging = &event->answer.diverging;
         if (diverging->epoch != STELE_EPOCH_NONE || diverging->end_offset != STELE_OFFSET_NONE) {
             take_diverging(follower, event, update);
@@ -489,7 +519,7 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
         .known_high_watermark = follower->is_read_from ? log->high_watermark : STELE_HIGH_WATERMARK_NO_WAKE,
         .cleaned_offset = log->cleaned_offset,
         .is_disk_full = log->is_disk_full,
-        .may_discard = is_unchecked(follower, log),
+        .may_discard = is_unchecked(follower, log) || has_unchecked_copy(follower, log),
     };
     return true;
 }

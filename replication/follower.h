@@ -11,7 +11,8 @@
  *  2. What is appended has epochs up to the question's; the first batch beyond ends the answer (KAFKA-18723).
  *  3. A diverging answer cuts and does nothing else: its watermark may lie above the cut (KAFKA-14704).
  *  4. Where to cut comes from epochs, never from the high watermark (KIP-101). The cut is asked for also at or above
- * the end: entries of the index that hold no record must go (KAFKA-10706).
+ * the end: entries of the index that hold no record must go (KAFKA-10706). Invariant 9 of compaction.h has the one
+ * exception.
  *  5. A log that cannot be compared, since the leader deleted all up to where they may differ, begins anew at the
  * leader's start: what it holds below may never have been committed.
  *  6. Metadata alone names the leader. A leader epoch never falls.
@@ -37,6 +38,8 @@ enum { STELE_FOLLOWER_BACKOFF_FIRST_MS = 20 };
 
 /** The protocol's MIRROR_TRUNCATING, which acts like an unclean election that keeps the ISR. */
 enum { STELE_FOLLOWER_MIRROR_TRUNCATING = 2 };
+/** The least by which a mirror's promotion raises the leader epoch above those of the source. */
+enum { STELE_FOLLOWER_PROMOTION_EPOCHS = 1 << 16 };
 
 struct stele_follower_settings {
     int32_t fetch_backoff_ms; /* replica.fetch.backoff.ms */
@@ -74,6 +77,7 @@ struct stele_follower {
     int32_t leader_id; /* of the last metadata taken; NO_NODE: none */
     int32_t leader_epoch, partition_epoch;
     int32_t unclean_epoch; /* of the last metadata taken */
+    int32_t mirror_state;  /* likewise; 0: the partition is not mirrored */
     int32_t agreed_epoch;  /* the last leader epoch in which the leader accepted this log; -1: none */
     uint64_t generation;
     int64_t delayed_until_ms;       /* INT64_MIN: not */

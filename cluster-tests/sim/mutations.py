@@ -35,6 +35,7 @@ CLUSTER_RUNS = {
     "mirror_sim": ["--mirror", "deposed"],
     "stale_source_sim": ["--mirror", "stale"],
     "failback_sim": ["--mirror", "cleaned"],
+    "recopy_sim": ["--mirror", "recopied"],
     "promotion_sim": ["--mirror", "collision"],
     "tier_sim": ["--tier", "faults"],
     "unclean_tier_sim": ["--tier", "unclean"],

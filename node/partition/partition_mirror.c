@@ -9,6 +9,7 @@
 #include "replication/mirror.h"
 
 _Static_assert((int)STELE_FOLLOWER_MIRROR_TRUNCATING == (int)STELE_MIRROR_TRUNCATING, "one number");
+_Static_assert((int)STELE_FOLLOWER_PROMOTION_EPOCHS == (int)STELE_PROMOTION_EPOCH_GAP, "one number");
 
 /* Older nodes forget the source's producers only at a control batch, which takes an offset. */
 enum { STELE_FEATURE_PROMOTION_BY_EPOCH = 7 };

@@ -263,6 +263,44 @@ static void test_cleaned_records_count_as_committed(void **state)
     assert_true(update.keeps_committed && !update.has_cut && !update.has_restart);
 }
 
+/* The log ends at 50, and 30 is its high watermark. */
+static void test_uncommitted_copy_with_gaps_is_refetched(void **state)
+{
+    enum { COPYING = 1, PROMOTED = 3 + STELE_FOLLOWER_PROMOTION_EPOCHS };
+    static const struct {
+        int32_t mirror_state, leader_epoch;
+        int64_t own_gaps, leaders_gaps;
+        bool is_in_isr, may_discard, refetches;
+    } cases[] = {{COPYING, EPOCH + 1, 31, 0, false, true, true},
+                 {COPYING, EPOCH + 1, 0, 31, false, true, true},
+                 {0, PROMOTED, 90, 0, false, true, true},
+                 {COPYING, EPOCH + 1, 30, 30, false, true, false},
+                 {COPYING, EPOCH + 1, 90, 90, true, false, false},
+                 {STELE_FOLLOWER_MIRROR_TRUNCATING, EPOCH + 1, 90, 90, true, false, false},
+                 {0, PROMOTED - 1, 90, 90, false, false, false}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        struct following it = follower_with(50, cases[i].own_gaps, 0);
+        it.log.high_watermark = 30;
+        it.state.mirror_state = cases[i].mirror_state;
+        it.state.leader_epoch = cases[i].leader_epoch;
+        it.state.isr = (struct stele_node_set){.count = cases[i].is_in_isr ? 2 : 1, .ids = {A, C}};
+        follow(&it);
+        struct stele_follower_update update = receive(&it, 50, cases[i].leaders_gaps, 0);
+        assert_int_equal(it.question.line.may_discard, cases[i].may_discard);
+        assert_int_equal(update.has_cut ? update.cut_offset : -1, cases[i].refetches ? 30 : -1);
+        assert_int_equal(update.append_end_offset, cases[i].refetches ? -1 : 51);
+        assert_false(update.lost_committed || update.has_restart);
+
+        it.log.end_offset = update.has_cut ? 30 : 51;
+        for (; it.log.end_offset < 53; it.log.end_offset++) { /* what this leader sends stays */
+            update = receive(&it, it.log.end_offset, cases[i].leaders_gaps, 0);
+            assert_int_equal(update.append_end_offset, it.log.end_offset + 1);
+            assert_false(it.question.line.may_discard);
+        }
+    }
+}
+
 /* Leaders. */
 
 struct leading {
@@ -364,6 +402,7 @@ int main(void)
         cmocka_unit_test(test_refill_before_the_fetch_if_a_cut_has_removed_a_marker),
         cmocka_unit_test(test_a_follower_that_is_only_behind_keeps_its_log),
         cmocka_unit_test(test_cleaned_records_count_as_committed),
+        cmocka_unit_test(test_uncommitted_copy_with_gaps_is_refetched),
         cmocka_unit_test(test_every_assigned_replica_holds_tombstones),
         cmocka_unit_test(test_incremental_session_sends_a_new_minimum),
     };

@@ -30,7 +30,7 @@ static const char USAGE[] =
     "       stele-sim --seed S [--nodes N] [--config FILE] [--strict] [--script-out FILE] [--shrink [--seconds N]]\n"
     "       stele-sim --script FILE [--seeds N] [--failures N] [--strict] [--shrink [--seconds N]] [RUN]\n"
     "       stele-sim --gray --seed S [--seeds N | --script-out FILE] [SERIES] [RUN]\n"
-    "       stele-sim --mirror faults|unclean|collision|purged|deposed|stale|crashes|cleaned\n"
+    "       stele-sim --mirror faults|unclean|collision|purged|deposed|stale|crashes|cleaned|recopied\n"
     "                 --seed S [--seeds N | --faults LIST] [SERIES] [RUN]\n"
     "       stele-sim --tier faults|unclean|mirror|restore|history|clone|rollback --seed S\n"
     "                 [--seeds N | --faults LIST] [SERIES] [RUN]\n"

@@ -508,6 +508,49 @@ static void play_cleaned(struct mirror_run *run)
     finish_era(run, 1, false);
 }
 
+/* Two leaders that copy the same offsets. */
+
+static void cut_from_the_source(const struct mirror_node *node, bool is_on)
+{
+    for (int i = 0; i < MIRROR_NODES; i++)
+        mirror_faults_cut_link(node, &node->run->nodes[0][i], is_on);
+}
+
+/* A deposed leader of the copy fetches offsets that its successor has too, but only after the source has compacted
+ * them in favour of records that a failover gives up. It returns before the failover, or after it. */
+static void play_recopied(struct mirror_run *run)
+{
+    enum { FIRST = 3, SHARED = 12, LATER = 90 };
+    const bool returns_early = run->world.seed % 2 == 1;
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "keyed", .partition_count = 1, .is_compacted = true},
+                              MIRROR_NODES);
+    mirror_create(run, 0);
+    write_batches(run, 0, 0, 0, FIRST);
+    await_copied(run, FIRST);
+    struct mirror_node *deposed = plain_leader_of_the_copy(run);
+    cut_from_the_source(deposed, true);
+    mirror_faults_isolate(deposed, true);
+    write_batches(run, 0, 0, 0, SHARED);
+    await_copied(run, FIRST + SHARED);
+    cut_from_the_source(deposed, false);
+    mirror_faults_separate(run, true); /* which cuts the same links again */
+    write_batches(run, 0, 0, 0, LATER);
+    pass(run, 5, 5); /* the source compacts */
+    cut_from_the_source(deposed, false);
+    for (const int64_t since_us = run->world.now_us; mirror_log_holders(run, 1, 0, 0, FIRST + SHARED) == 0;)
+        mirror_retry(run, &run->operator, since_us, "the deposed leader to copy", "it has no later record");
+    cut_from_the_source(deposed, true);
+    if (returns_early) {
+        mirror_faults_isolate(deposed, false);
+        pass(run, 10, 10);
+    }
+    mirror_promote(run, 0, -1, true);
+    if (!returns_early)
+        mirror_faults_isolate(deposed, false);
+    mirror_faults_separate(run, false);
+    finish_era(run, 0, true);
+}
+
 /* A crash at each step of a promotion. */
 
 static void write_txns(struct mirror_writer *writer, int topic)
@@ -563,7 +606,8 @@ const struct mirror_case *mirror_case_named(const char *name)
         {.name = "faults", .play = play_faults},       {.name = "unclean", .play = play_unclean},
         {.name = "collision", .play = play_collision}, {.name = "purged", .play = play_purged},
         {.name = "deposed", .play = play_deposed},     {.name = "crashes", .play = play_crashes},
-        {.name = "cleaned", .play = play_cleaned},     {.name = "stale", .play = play_stale}};
+        {.name = "cleaned", .play = play_cleaned},     {.name = "stale", .play = play_stale},
+        {.name = "recopied", .play = play_recopied}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         if (strcmp(cases[i].name, name) == 0)
             return &cases[i];
