@@ -104,7 +104,8 @@ set_tests_properties(sim_gray PROPERTIES LABELS sim TIMEOUT 600)
 
 # Two clusters and a mirror.
 foreach(arguments "faults --seeds 12 --reach-all" "unclean --seeds 6" "collision --seeds 8" "deposed --seeds 2"
-                  "purged --seeds 4" "crashes --seeds 6" "cleaned --seeds 2" "stale --seeds 6")
+                  "purged --seeds 4" "crashes --seeds 6" "cleaned --seeds 2" "stale --seeds 6"
+                  "recopied --seeds 4")
     string(REPLACE " " ";" arguments ${arguments})
     list(GET arguments 0 name)
     add_test(NAME sim_mirror_${name} COMMAND sim_cluster --jobs 1 --mirror ${arguments})
