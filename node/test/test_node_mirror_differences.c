@@ -760,6 +760,19 @@ static void test_one_broker_of_two_is_not_enough(void **unused)
     world_pair_free(test.pair);
 }
 
+/* A failover compares for a quarter of its timeout. */
+static void test_a_failover_says_that_it_had_no_time_for_a_second_broker(void **unused)
+{
+    (void)unused;
+    struct test test = start(true);
+    test.source->second_host = "old";
+    pair_side_write_second_node(test.source, false);
+    expect(ACT(&test, FAILOVER, .validate_only = true, .timeout_ms = 1000), STELE_OK, "unchecked:brokers",
+           "because there was no time for another");
+    expect(ACT(&test, FAILOVER, .validate_only = true, .timeout_ms = 20000), STELE_OK, "", "");
+    world_pair_free(test.pair);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -784,6 +797,7 @@ int main(void)
         cmocka_unit_test(test_unread_group_configs_count_until_the_promotion),
         cmocka_unit_test(test_groups_without_a_coordinator),
         cmocka_unit_test(test_one_broker_of_two_is_not_enough),
+        cmocka_unit_test(test_a_failover_says_that_it_had_no_time_for_a_second_broker),
         cmocka_unit_test(test_an_item_that_matches_nothing),
         cmocka_unit_test(test_a_fetch_reports_the_throttle_time),
         cmocka_unit_test(test_a_comparison_ends_at_any_step),

@@ -212,7 +212,8 @@ static void node_written(struct stele_metadata_change *change, enum stele_err er
 void pair_side_write_second_node(struct pair_side *side, bool is_fenced)
 {
     struct stele_metadata_log *log = &side->world->node->control.mlog;
-    static const struct stele_listener_address listener = {.name = "PLAINTEXT", .host = "nobody", .port = 1};
+    const struct stele_listener_address listener = {
+        .name = "PLAINTEXT", .host = side->second_host != NULL ? side->second_host : "nobody", .port = 1};
     const struct stele_metadata_record record = {.kind = STELE_METADATA_NODE,
                                                  .u.node = {.node_id = 2,
                                                             .node_epoch = log->applied_offset,

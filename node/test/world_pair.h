@@ -20,6 +20,7 @@ struct pair_side {
     /* NULL, or two texts of one length. The other side sees the second in place of the first, and this side the
      * reverse. */
     const char *renamed[2];
+    const char *second_host; /* of node 2; NULL: it is unreachable */
 };
 
 struct world_pair {
@@ -39,7 +40,7 @@ void pair_side_start(struct pair_side *side);
 void pair_side_kill(struct pair_side *side);
 /** The node stops in order. */
 void pair_side_stop(struct pair_side *side);
-/** Registers node 2 in the side's cluster. It never responds. */
+/** Registers node 2 in the side's cluster. With the side's own host as `second_host`, node 1 responds for it. */
 void pair_side_write_second_node(struct pair_side *side, bool is_fenced);
 
 /** One movement in either world; false when there is none to make. */
