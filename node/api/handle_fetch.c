@@ -169,6 +169,8 @@ static bool fill(struct fetch *all, struct stele_fetch_result *result, const str
         result->last_stable_offset = read->last_stable_offset;
         result->log_start_offset = read->log_start_offset;
     }
+    if (read->op.err == STELE_OFFSET_OUT_OF_RANGE && all->call->session->is_kafka) /* for kafka_deposed.h */
+        result->current_leader_epoch = read->op.served_epoch;
     if (read->op.err == STELE_DAMAGED_RANGE)
         result->damaged_end_offset = read->damaged_end_offset;
     if (read->op.err != STELE_OK)

@@ -79,6 +79,8 @@ static void answer(struct produce *all)
     }
     for (size_t i = 0; i < all->count; i++) {
         fill(&results[i], &all->parts[i].produce);
+        if (results[i].err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER && call->session->is_kafka) /* for kafka_deposed.h */
+            results[i].current_leader_epoch = all->parts[i].produce.op.served_epoch;
         has_error = has_error || results[i].err != STELE_OK;
         stele_nodes_add_hint(call->shard->nodes, &call->arena, call->session->listener->name,
                              results[i].current_leader_id, &hints);

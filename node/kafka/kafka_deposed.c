@@ -6,6 +6,7 @@
 #include "node/metadata/metadata_view.h"
 
 enum { WAIT_MS = 1000 };
+enum { GUARD_ERROR_IS_OF_THE_CURRENT_EPOCH = 3443 };
 
 struct kafka_deposal_wait {
     struct stele_timer timer;
@@ -13,12 +14,16 @@ struct kafka_deposal_wait {
     void (*respond)(struct kafka_call *kafka);
 };
 
-bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition)
+bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition,
+                                int32_t leader_epoch)
 {
     const struct stele_node_context *node = shard->node;
     const struct stele_metadata_topic *topic = stele_metadata_view_topic_of(stele_shard_view(shard), topic_id);
+    /* A preferred leader can lose the partition, catch up and lead again within the wait. */
     const bool leads = topic != NULL && partition >= 0 && (size_t)partition < topic->partition_count &&
-                       topic->partitions[partition].leader_id == node->node_id;
+                       topic->partitions[partition].leader_id == node->node_id &&
+                       (topic->partitions[partition].leader_epoch == leader_epoch ||
+                        !STELE_GUARD(GUARD_ERROR_IS_OF_THE_CURRENT_EPOCH));
     return stele_nodes_has_others(shard->nodes, node->node_id) && (!leads || !stele_shard_follows_controller(shard));
 }
 

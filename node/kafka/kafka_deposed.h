@@ -10,8 +10,10 @@
 
 #include "node/kafka/kafka_call.h"
 
-/** Whether another node leads the partition, or this node cannot know. Never true for a single node. */
-bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition);
+/** Whether the leader epoch in which this node found such an error has ended, or this node cannot know. The native
+ * result has that epoch as its current_leader_epoch. Never true for a single node. */
+bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition,
+                                int32_t leader_epoch);
 /** Calls `respond` after the wait; at once on a single node, or without memory. */
 void stele_kafka_wait_for_deposal(struct kafka_call *kafka, void (*respond)(struct kafka_call *kafka));
 /** Call once for each Fetch response. An isolated node cannot know whether a partition goes on elsewhere, and a

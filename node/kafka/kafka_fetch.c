@@ -46,8 +46,8 @@ static struct kafka_partition_error error_of(const struct kafka_call *kafka, con
                                     result->current_leader_id, result->current_leader_epoch);
     if (is_by_id(kafka) && stele_uuid_is_zero(&result->topic_id))
         error.code = STELE_UNKNOWN_TOPIC_ID;
-    if (is_doubtful(target, result) &&
-        stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id, result->partition))
+    if (is_doubtful(target, result) && stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id,
+                                                                  result->partition, result->current_leader_epoch))
         error.code = STELE_NOT_LEADER_OR_FOLLOWER;
     /* The client may take this follower for the leader, which alone knows the partition's range. */
     if (target->may_follow && (error.code == STELE_OFFSET_OUT_OF_RANGE || error.code == STELE_OFFSET_NOT_AVAILABLE))

@@ -62,7 +62,8 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
     if (error.code == STELE_TRANSACTION_ABORTABLE && kafka->header.version < ABORTABLE_VERSION)
         error.code = STELE_INVALID_TXN_STATE;
     if (result->err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-        stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id, result->partition))
+        stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id, result->partition,
+                                   result->current_leader_epoch))
         error.code = STELE_NOT_LEADER_OR_FOLLOWER;
     /* librdkafka takes a timeout to mean that the batch may be stored, and fails for good if the next one is then out
      * of sequence. So a batch that was refused gets another retriable error. */

@@ -32,6 +32,7 @@ struct stele_op {
     void (*done)(struct stele_op *op); /* on `home` */
     enum stele_err err;
     int32_t current_leader_id, current_leader_epoch; /* -1, or hints */
+    int32_t served_epoch;                            /* the leader epoch in which it last ran; -1: it has not */
     int64_t sent_us;                                 /* monotonic, when it was submitted */
     struct stele_stages stages;
 };

@@ -65,8 +65,10 @@ enum stele_err stele_op__check(struct stele_op *op)
     bool follows = replica->role == STELE_REPLICA_FOLLOWER && replica->leader_id != STELE_NO_NODE;
     if (!is_fenced && replica->role == STELE_REPLICA_LEADER && replica->leader.standing == STELE_STANDING_DEPOSED)
         return STELE_NOT_LEADER_OR_FOLLOWER;
-    if (!is_fenced && (replica->role == STELE_REPLICA_LEADER || (follows && op->may_follow)))
+    if (!is_fenced && (replica->role == STELE_REPLICA_LEADER || (follows && op->may_follow))) {
+        op->served_epoch = replica->leader_epoch;
         return STELE_OK;
+    }
     op->current_leader_id = replica->leader_id;
     op->current_leader_epoch = replica->leader_epoch;
     return is_fenced ? STELE_FENCED_LEADER_EPOCH : STELE_NOT_LEADER_OR_FOLLOWER;
@@ -108,6 +110,7 @@ void stele_op_submit(struct stele_op *op)
     op->partition = NULL;
     op->current_leader_id = -1;
     op->current_leader_epoch = -1;
+    op->served_epoch = -1;
     op->sent_us = stele_env_mono_us(op->home->env);
     op->stages = (struct stele_stages){.queue_us = 0};
     stele_list_init(&op->link);
