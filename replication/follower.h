@@ -11,8 +11,8 @@
  *  2. What is appended has epochs up to the question's; the first batch beyond ends the answer (KAFKA-18723).
  *  3. A diverging answer cuts and does nothing else: its watermark may lie above the cut (KAFKA-14704).
  *  4. Where to cut comes from epochs, never from the high watermark (KIP-101). The cut is asked for also at or above
- * the end: entries of the index that hold no record must go (KAFKA-10706). Invariant 9 of compaction.h has the one
- * exception.
+ * the end: entries of the index that hold no record must go (KAFKA-10706). The exceptions are a log without epochs,
+ * and invariant 9 of compaction.h.
  *  5. A log that cannot be compared, since the leader deleted all up to where they may differ, begins anew at the
  * leader's start: what it holds below may never have been committed.
  *  6. Metadata alone names the leader. A leader epoch never falls.
