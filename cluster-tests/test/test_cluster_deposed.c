@@ -36,7 +36,7 @@ static int16_t fetch_beyond_the_end(void)
     return call(KAFKA_FETCH, &request).fetch.responses->partitions->error_code;
 }
 
-static int16_t produce(int32_t sequence)
+static struct stele_buf *batch_at(struct stele_mem *mem, int32_t sequence)
 {
     const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
                                                 .partition_leader_epoch = -1,
@@ -44,11 +44,17 @@ static int16_t produce(int32_t sequence)
                                                 .base_sequence = sequence};
     const struct stele_record_in record = {
         .timestamp = stele_env_wall_ms(&cluster.env.env), .value = "x", .value_bytes = 1};
-    struct stele_batch_builder *builder = stele_batch_builder_new(&sim.process.mem, &options);
+    struct stele_batch_builder *builder = stele_batch_builder_new(mem, &options);
     struct stele_buf *batch = NULL;
     assert_ok(stele_batch_builder_add(builder, &record));
     assert_ok(stele_batch_builder_finish(builder, &batch));
     stele_batch_builder_free(builder);
+    return batch;
+}
+
+static int16_t produce(int32_t sequence)
+{
+    struct stele_buf *batch = batch_at(&sim.process.mem, sequence);
     struct kafka_produce_request_partition_data data = {0, {batch->bytes, batch->count, NULL}};
     struct kafka_produce_request_topic_data topic = {"t", &data, 1};
     const union kafka_request request = {.produce = {NULL, -1, WAIT_MS, &topic, 1}};
@@ -128,11 +134,67 @@ static void test_a_sequence_error_of_an_earlier_epoch_is_not_sent(void **state)
     assert_int_equal(error_of(produce_after_a_gap, true), STELE_NOT_LEADER_OR_FOLLOWER);
 }
 
+static struct stele_produce_result produce_natively(int32_t sequence)
+{
+    struct stele_buf *batch = batch_at(&cluster.process.mem, sequence);
+    const struct stele_produce_partition part = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
+    const struct stele_request request = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {.acks = -1, .timeout_ms = WAIT_MS, .partitions = &part, .partition_count = 1}};
+    struct cluster_ask *sent = cluster_nodes_send(&cluster, others[0], &request);
+    sent->records = batch;
+    cluster_nodes_until(&cluster, all_answered, "the batch has its response");
+    assert_ok(sent->err);
+    const struct stele_produce_result result = sent->response.body.produce.results[0];
+    cluster_ask_end(sent);
+    return result;
+}
+
+static struct stele_fetch_result fetch_natively(int64_t offset)
+{
+    const struct stele_fetch_partition part = {.topic_id = topic_id,
+                                               .current_leader_epoch = -1,
+                                               .last_fetched_epoch = -1,
+                                               .fetch_offset = offset,
+                                               .max_bytes = 1000};
+    const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                          .body.fetch = {.replica_id = -1,
+                                                         .max_bytes = 1000,
+                                                         .partitions = &part,
+                                                         .partition_count = 1,
+                                                         .cluster_id = "",
+                                                         .replica_epoch = -1,
+                                                         .session_epoch = -1,
+                                                         .rack = ""}};
+    struct cluster_ask *sent = cluster_nodes_send(&cluster, others[0], &request);
+    cluster_nodes_until(&cluster, all_answered, "the fetch has its response");
+    assert_ok(sent->err);
+    const struct stele_fetch_result result = sent->response.body.fetch.results[0];
+    cluster_ask_end(sent);
+    return result;
+}
+
+/* In the native protocol, current_leader_epoch is a hint about another leader. */
+static void test_a_native_client_gets_no_epoch_with_these_errors(void **state)
+{
+    (void)state;
+    begin(1, (const int[]){1, 2}, 2, "1");
+    assert_ok(produce_natively(0).err);
+    const struct stele_produce_result produced = produce_natively(2);
+    assert_int_equal(produced.err, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(produced.current_leader_epoch, -1);
+    const struct stele_fetch_result fetched = fetch_natively(RECORDS);
+    assert_int_equal(fetched.err, STELE_OFFSET_OUT_OF_RANGE);
+    assert_int_equal(fetched.current_leader_epoch, -1);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_fetch_error_of_an_earlier_epoch_is_not_sent),
         cmocka_unit_test(test_a_sequence_error_of_an_earlier_epoch_is_not_sent),
+        cmocka_unit_test(test_a_native_client_gets_no_epoch_with_these_errors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
