@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "replication/guard.h"
 
+enum { GUARD_UNCOMMITTED_TAIL_NEEDS_NO_SYNC = 3444 };
+
 static int64_t readable_end(const struct stele_replica_log *log)
 {
     return log->end_offset - log->missing_tail;
@@ -210,6 +212,20 @@ static int64_t deleted_below(const struct stele_partition_state *state, const st
     return stele_min_i64(offset, chosen->end_offset);
 }
 
+/* No record of `log` from this offset on is committed. An ELR member has every committed record; the high watermarks
+ * cover one that was rolled back. */
+static int64_t committed_bound(const struct stele_partition_state *state, const struct stele_replica_log *logs,
+                               int32_t count, const struct stele_replica_log *log)
+{
+    const struct stele_replica_log *member = best_of(&state->elr, logs, count);
+    if (member == NULL || !STELE_GUARD(GUARD_UNCOMMITTED_TAIL_NEEDS_NO_SYNC))
+        return log->end_offset;
+    int64_t offset = member->end_offset;
+    for (int32_t i = 0; i < count; i++)
+        offset = stele_max_i64(offset, logs[i].high_watermark);
+    return stele_min_i64(offset, log->end_offset);
+}
+
 struct stele_log_choice stele_log_choose(const struct stele_partition_state *state,
                                          const struct stele_replica_log *logs, int32_t count,
                                          enum stele_consent consent)
@@ -238,7 +254,8 @@ struct stele_log_choice stele_log_choose(const struct stele_partition_state *sta
     choice.needs_operator =
         (is_barred && !is_intact(choice.log)) || (!choice.is_clean && consent == STELE_CONSENT_NONE && may_lose_more);
     choice.is_synced = stele_node_set_has(&state->elr, choice.log->node_id) ||
-                       choice.log->synced_offset >= choice.log->end_offset || !STELE_GUARD(154);
+                       choice.log->synced_offset >= committed_bound(&demoted, logs, count, choice.log) ||
+                       !STELE_GUARD(154);
     choice.start_offset = STELE_GUARD(35) ? deleted_below(state, logs, count, &choice) : 0;
     return choice;
 }

@@ -278,6 +278,37 @@ static void test_synced_replica_replaces_an_elr_member(void **unused)
     tear_down();
 }
 
+/* The same, but the records that make its log longer are not synced. They are not committed either. */
+static void test_unsynced_tail_costs_no_elr_member_its_place(void **unused)
+{
+    static const char segments[] = "*/t-0/*.log";
+    (void)unused;
+    set_up(2, 0);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    cut(victim, others[1], true);
+    cut(victim, controller, true);
+    sim_disk_break(server(victim)->disk, segments, SIM_DISK_BIT(SIM_DISK_SYNC), STELE_OK, 60 * SECOND_US);
+    (void)put_sized(1, 1, 1);
+    assert_int_equal(partition()->leader_id, others[1]);
+    kill_node(others[1], SIM_DEATH_KILL);
+    cut(victim, controller, false);
+    cluster_nodes_run(&cluster, 2 * SECOND_US);
+    cut(victim, others[1], false);
+    sim_server_start(server(others[1]));
+    for (int i = 0; i < 1000000 && partition()->leader_id == STELE_NO_NODE; i++)
+        cluster_nodes_run(&cluster, 10);
+    assert_int_equal(partition()->leader_id, victim);
+    assert_int_equal(stele_log_recovery_point(replica(victim)->log), acknowledged);
+    kill_all(SIM_DEATH_POWER_ORDERED);
+    sim_disk_mend(server(victim)->disk, segments);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "both replicas are in the ISR");
+    assert_int_equal(partition()->unclean_epoch, 0);
+    assert_true(stele_log_end_offset(replica(victim)->log) >= acknowledged);
+    tear_down();
+}
+
 /* The leader deleted records and lost its tail. The follower that wins had not heard of the deletion. */
 static void test_deleted_records_stay_deleted(void **unused)
 {
@@ -852,6 +883,7 @@ int main(void)
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_follower_serves_no_records_that_an_election_gave_up),
         cmocka_unit_test(test_synced_replica_replaces_an_elr_member),
+        cmocka_unit_test(test_unsynced_tail_costs_no_elr_member_its_place),
         cmocka_unit_test(test_deleted_records_stay_deleted),
         cmocka_unit_test(test_only_an_operator_elects_a_follower_with_a_hole),
         cmocka_unit_test(test_last_leader_with_a_hole_leads_again),

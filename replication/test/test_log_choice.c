@@ -204,7 +204,7 @@ static void test_synced(void **unused)
         logs.items[1].synced_offset = synced;
         const struct stele_log_choice choice = stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE);
         assert_int_equal(choice.log->node_id, 2);
-        assert_int_equal(choice.is_synced, synced == 3);
+        assert_int_equal(choice.is_synced, synced >= 2);
     }
     /* An ELR member synced each record before it was committed. */
     state.elr = set_of_text("12");
@@ -212,9 +212,40 @@ static void test_synced(void **unused)
     assert_true(stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE).is_synced);
 }
 
+/* Node 2 replaces the ELR member, node 1. */
+static void test_only_committed_records_need_a_sync(void **unused)
+{
+    static const struct {
+        const char *texts[NODES];
+        const char *elr;
+        int64_t needed;
+    } cases[] = {
+        {{"44|", "44|44", NULL}, "1", 2},   {{"4|44", "4|444", NULL}, "1", 3}, /* the high watermarks can lag */
+        {{"4|", "444|4", NULL}, "1", 3},                                       /* the member was rolled back */
+        {{"4|", "4|444", "444|"}, "1", 3},                                     /* only a third replica knows that */
+        {{"4|", "4|444", "4|44"}, "13", 3}, /* the shorter member may have been rolled back */
+        {{"4|", "4|44", "3333|"}, "1", 3},  /* never more than its own end */
+        {{"", "44", NULL}, "1", 0},
+    };
+    (void)unused;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        const struct stele_partition_state state = {
+            .leader_id = STELE_NO_NODE, .replicas = set_of_text("123"), .elr = set_of_text(cases[i].elr)};
+        struct logs logs;
+        parse(&logs, cases[i].texts);
+        for (int64_t synced = 0; synced <= logs.items[1].end_offset; synced++) {
+            logs.items[1].synced_offset = synced;
+            const struct stele_log_choice choice = stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE);
+            assert_int_equal(choice.log->node_id, 2);
+            assert_int_equal(choice.is_synced, synced >= cases[i].needed);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_choice), cmocka_unit_test(test_incomplete_logs),
-                                       cmocka_unit_test(test_loss), cmocka_unit_test(test_synced)};
+                                       cmocka_unit_test(test_loss), cmocka_unit_test(test_synced),
+                                       cmocka_unit_test(test_only_committed_records_need_a_sync)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
