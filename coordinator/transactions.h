@@ -15,7 +15,8 @@
  *  5. Markers are requested only for a committed decision, and the id begins no transaction until they are committed.
  *  6. A deposed coordinator sends no response that a producer takes as final. A step that refuses a producer or repeats
  *     an outcome emits a tombstone for the empty id, and its `wait_offset` is the end of that record. Only the leader
- *     can commit it, so the owner needs no other confirmation. */
+ *     can commit it, so the owner needs no other confirmation. A client's add that changes nothing emits one too,
+ *     unless `is_reserve_short`. */
 #ifndef STELE_COORDINATOR_TRANSACTIONS_H
 #define STELE_COORDINATOR_TRANSACTIONS_H
 

@@ -795,6 +795,37 @@ static void test_a_deposed_coordinator_sends_no_fatal_error(void **state)
     end();
 }
 
+/* If it did, the write would be refused, and the abort would get the fatal INVALID_TXN_STATE. */
+static void test_a_deposed_coordinator_confirms_no_add(void **state)
+{
+    (void)state;
+    begin_cluster(1, 3);
+    assert_int_not_equal(coordinator, cluster_nodes_leader(&cluster)); /* a paused controller would look active */
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    const int32_t deposed = coordinator;
+    cut(deposed, node_after(deposed, 1), true);
+    cut(deposed, node_after(deposed, 2), true);
+    sim_process_pause(&cluster.nodes[deposed - 1].process, 20 * (int64_t)SECOND_US); /* so it notices nothing */
+    cluster_nodes_run(&cluster, 15 * (int64_t)SECOND_US);
+    cluster_nodes_until(&cluster, has_coordinator, "another node coordinates");
+    const int32_t successor = coordinator;
+    assert_int_not_equal(successor, deposed);
+    assert_ok(end_txn(&producer, true));
+
+    coordinator = deposed;
+    const enum stele_err err = add_named(&producer, "t", 1, NULL);
+    assert_true(err == STELE_COORDINATOR_NOT_AVAILABLE || err == STELE_NOT_COORDINATOR);
+    coordinator = successor;
+    write_to(&producer, 1);
+    assert_ok(add_named(&producer, "t", 1, NULL));
+    assert_ok(end_txn(&producer, false));
+    cut(deposed, node_after(deposed, 1), false);
+    cut(deposed, node_after(deposed, 2), false);
+    expect_log(1, 4, 1);
+    end();
+}
+
 static void test_an_operator_aborts_an_open_transaction(void **state)
 {
     (void)state;
@@ -1406,6 +1437,7 @@ int main(void)
         cmocka_unit_test(test_a_commit_needs_no_retry_after_its_coordinator_has_moved),
         cmocka_unit_test(test_an_abandoned_end_does_not_end_a_loaded_transaction),
         cmocka_unit_test(test_a_deposed_coordinator_sends_no_fatal_error),
+        cmocka_unit_test(test_a_deposed_coordinator_confirms_no_add),
         cmocka_unit_test(test_an_operator_aborts_an_open_transaction),
         cmocka_unit_test(test_a_fenced_marker_reloads_the_coordinator_once),
         cmocka_unit_test(test_only_a_complete_record_waits_for_others),

@@ -144,6 +144,27 @@ static void test_every_request_in_every_state(void **state)
     }
 }
 
+/* The id may have gone on to its next transaction at another coordinator, with the same epoch. */
+static void test_only_the_leader_confirms_a_repeated_add(void **state)
+{
+    struct txn_rig *rig = *state;
+    const struct txn_producer producer = rig_start(rig, "t");
+    begin(rig, producer, V1);
+    const int64_t added_offset = rig->end_offset;
+    begin(rig, producer, V1);
+    assert_true(rig->step.wait_offset > added_offset);
+    rig->step.is_read_only = true;
+    assert_err(rig_add(rig, "t", producer, RIG_TOPIC_A, 0), COORDINATOR_NOT_AVAILABLE);
+
+    rig->step.is_read_only = false;
+    rig->step.is_disk_full = rig->step.is_reserve_short = true;
+    const int64_t end_offset = rig->end_offset;
+    begin(rig, producer, V1);
+    assert_int_equal(rig->end_offset, end_offset);
+    assert_ok(end(rig, producer, V1, COMMIT));
+    rig_check_replay(rig);
+}
+
 static void test_unknown_ids_and_producers(void **state)
 {
     struct txn_rig *rig = *state;
@@ -778,6 +799,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_every_request_in_every_state),
+        TEST(test_only_the_leader_confirms_a_repeated_add),
         TEST(test_unknown_ids_and_producers),
         TEST(test_invalid_inits),
         TEST(test_a_read_only_coordinator_refuses_nothing_for_good),

@@ -6,6 +6,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+enum { GUARD_REPEATED_ADD_IS_CONFIRMED = 3445 };
+
 /** The id, if the producer may write to its transaction now. A verification does not wait for the markers, after which
  * it could succeed for the next transaction. */
 static struct txn_id *find_writable(struct stele_transactions *txns, const char *name, struct txn_producer producer,
@@ -202,6 +204,10 @@ static void add(struct stele_transactions *txns, const struct stele_add_partitio
             return;
         keep_if_new(id, added, &count);
     }
+    /* The first protocol keeps the epoch, so a deposed coordinator takes the next transaction for the one it knows.
+     * The end of a disk's reserve is kept for ending transactions, which a refusal here would prevent. */
+    txns->is_repeat =
+        count == 0 && id->open != NULL && !txns->step->is_reserve_short && STELE_GUARD(GUARD_REPEATED_ADD_IS_CONFIRMED);
     if (extend(txns, id, added, count, false))
         id->open->connection_order = stele_max_i64(id->open->connection_order, txns->step->connection_order);
 }

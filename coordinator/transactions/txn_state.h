@@ -74,7 +74,7 @@ struct stele_transactions {
     struct stele_arena scratch;
     size_t emitted_bytes;
     struct stele_error error; /* for its response */
-    bool is_repeat;           /* the response repeats an earlier outcome */
+    bool is_repeat;           /* the response repeats an earlier outcome or add */
 
     struct txn_id **buckets;
     size_t bucket_count, bucket_capacity; /* the capacity is a power of two, and less than twice the count */

@@ -44,7 +44,7 @@ enum stele_err stele_txn__finish(struct stele_transactions *txns)
     return txns->failure;
 }
 
-/** Whether a producer would give up, or take its transaction for ended, because of the step's response. */
+/** Whether a producer would give up, or take its transaction for ended or begun, because of the step's response. */
 static bool is_final(const struct stele_transactions *txns)
 {
     enum stele_err err = txns->error.err;
