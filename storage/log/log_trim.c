@@ -20,6 +20,7 @@ enum {
     GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002,
     GUARD_TRUNCATION_ENDS_LEASE = 3017,
     GUARD_FIRST_SEGMENT_GOES_LAST = 3407,
+    GUARD_ACTIVE_SEGMENT_MAY_BE_CLEANED = 3446,
 };
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
@@ -125,8 +126,10 @@ bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stel
 {
     const struct stele_compaction *state = &log->compaction.state;
     const int64_t deleted_below = STELE_GUARD(870) ? stele_min_i64(start_offset, state->gaps_below) : 0;
+    /* A truncation or a repair can make a cleaned segment the active one. */
+    const int64_t cleaned_offset = STELE_GUARD(GUARD_ACTIVE_SEGMENT_MAY_BE_CLEANED) ? state->cleaned_offset : 0;
     return STELE_GUARD(266) && offset < stele_max_i64(state->tombstone_horizon, deleted_below) &&
-           log->segment_count > 0 && offset < stele_log__active(log)->base_offset &&
+           log->segment_count > 0 && offset < stele_max_i64(stele_log__active(log)->base_offset, cleaned_offset) &&
            stele_producers_first_unstable(producers) >= 0;
 }
 

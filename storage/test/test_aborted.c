@@ -505,9 +505,8 @@ static void a_replica_begins_inside_a_transaction(void **state)
 }
 
 /* The snapshot at 4 has the transaction open, and the cleaner removes its marker. */
-static void a_removed_marker_leaves_no_transaction_open(void **state)
+static void remove_a_marker(struct clean_world *c)
 {
-    struct clean_world *c = *state;
     clean_write(c, "x y 3:a z | 3+ a w |");
     c->w.open.config.segment_bytes = 1; /* merges nothing */
     clean_configure(c);
@@ -516,10 +515,37 @@ static void a_removed_marker_leaves_no_transaction_open(void **state)
         (void)stele_log_expire_producers(c->w.log, INT64_MAX);
         assert_ok(clean_run(c));
     }
+    assert_true(stele_log_compaction(c->w.log)->tombstone_horizon > 4);
+}
+
+static void a_removed_marker_leaves_no_transaction_open(void **state)
+{
+    struct clean_world *c = *state;
+    remove_a_marker(c);
     world_stop(&c->w);
     world_delete(&c->w, world_file(7, ".snapshot"));
     world_open(&c->w);
-    assert_true(stele_log_compaction(c->w.log)->tombstone_horizon > 4);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 7);
+}
+
+static void a_truncation_into_a_cleaned_segment_reopens_no_transaction(void **state)
+{
+    struct clean_world *c = *state;
+    remove_a_marker(c);
+    assert_ok(stele_log_truncate(c->w.log, 6));
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 6);
+}
+
+/* As after a repair has set the later segments aside. */
+static void a_cleaned_last_segment_reopens_no_transaction(void **state)
+{
+    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".snapshot"};
+    struct clean_world *c = *state;
+    remove_a_marker(c);
+    world_stop(&c->w);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(suffixes); i++)
+        world_delete(&c->w, world_file(7, suffixes[i]));
+    world_open(&c->w);
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 7);
 }
 
@@ -707,6 +733,8 @@ int main(void)
         CASE(a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner),
         CASE(a_replica_begins_inside_a_transaction),
         CASE(a_removed_marker_leaves_no_transaction_open),
+        CASE(a_truncation_into_a_cleaned_segment_reopens_no_transaction),
+        CASE(a_cleaned_last_segment_reopens_no_transaction),
         CASE(the_cleaner_waits_for_a_marker_before_a_snapshot),
         CASE(an_empty_batch_opens_no_transaction),
         CASE(a_log_without_transactions_is_never_checked),
