@@ -10,6 +10,8 @@
 #include "storage/log/evicted.h"
 #include "storage/log/log_struct.h"
 
+enum { GUARD_SEARCH_START_IS_VERIFIED = 3447 };
+
 enum {
     FIRST_PASS_WORK = 1 << 14, /* in headers */
     LATER_PASS_WORK = 1 << 17,
@@ -141,9 +143,28 @@ static enum stele_err search_segment(struct stele_log *log, int at, int64_t end,
     return STELE_OK;
 }
 
+/* stele_segment_find stops at any header that claims a high offset, which would hide the batches after it. So that
+ * header must fit between its neighbours. Errors: as stele_segment_find. */
+static enum stele_err find_start(struct stele_log *log, int at, int64_t offset, int64_t *out_pos)
+{
+    struct stele_segment *seg = log->segments[at];
+    struct stele_batch_header header;
+    struct stele_log_cursor cursor;
+    enum stele_err err = stele_segment_find(seg, offset, out_pos, &header);
+    if (err != STELE_OK || !STELE_GUARD(GUARD_SEARCH_START_IS_VERIFIED))
+        return err;
+    const int64_t next_pos = *out_pos + STELE_BATCH_PREFIX_BYTES + header.length;
+    err = stele_log__seek_before(log, at, *out_pos, &cursor);
+    int64_t pos = cursor.pos;
+    if (err == STELE_OK || err == STELE_END || err == STELE_CORRUPT)
+        err = stele_segment_walk(seg, &pos, stele_min_i64(next_pos + 1, seg->bytes), stele_log__advance, &cursor);
+    if (err == STELE_CORRUPT)
+        *out_pos = pos;
+    return err;
+}
+
 static enum stele_err run_pass(struct stele_log *log, struct search *search)
 {
-    struct stele_batch_header header;
     const int64_t below = search->progress.below;
     int64_t end = 0;
     search->work_left = search->progress.passes == 0 ? FIRST_PASS_WORK : LATER_PASS_WORK;
@@ -151,7 +172,7 @@ static enum stele_err run_pass(struct stele_log *log, struct search *search)
     if (search->is_over)
         return STELE_OK;
     const int last = stele_log__floor(log, below);
-    enum stele_err err = stele_segment_find(log->segments[last], below, &end, &header);
+    enum stele_err err = find_start(log, last, below, &end);
     if (err == STELE_CORRUPT) {
         err = examine_header(log, last, end);
         end = log->segments[last]->bytes;

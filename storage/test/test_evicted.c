@@ -122,6 +122,30 @@ static void a_corrupt_header_hides_no_first_attempt(void **state)
     assert_int_equal(put(w, 7, 0), 2);
 }
 
+/* In a segment for each byte of the fields, the batch before the first attempt claims other offsets. */
+static void a_corrupt_offset_hides_no_first_attempt(void **state)
+{
+    static const struct {
+        int64_t pos, bytes;
+    } fields[] = {{0, 8}, {STELE_BATCH_POS_ATTRIBUTES + 2, 4}}; /* the base offset and the last offset delta */
+    struct log_world *w = begin(state);
+    struct stele_appended appended;
+    int64_t producer_id = 0;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(fields); i++) {
+        for (int64_t pos = fields[i].pos; pos < fields[i].pos + fields[i].bytes; pos++) {
+            const int64_t base_offset = stele_log_end_offset(w->log);
+            world_append(w, 1, 0);
+            assert_int_equal(put(w, ++producer_id, 0), FIRST_ATTEMPT);
+            world_append(w, 1, 0);
+            evict_all(w);
+            world_flip(w, world_file(base_offset, ".log"), pos);
+            assert_int_equal(attempt(w, producer_id, 0, &appended), STELE_OPERATION_NOT_ATTEMPTED);
+            assert_int_equal(put(w, producer_id, 0), base_offset + 1);
+            assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
+        }
+    }
+}
+
 static void a_corrupt_producer_id_hides_no_first_attempt(void **state)
 {
     struct log_world *w = begin(state);
@@ -299,6 +323,7 @@ int main(void)
         TEST(retries_are_found_however_the_log_came_by_its_state),
         TEST(sequences_and_epochs_are_checked_against_the_log),
         TEST(a_corrupt_header_hides_no_first_attempt),
+        TEST(a_corrupt_offset_hides_no_first_attempt),
         TEST(a_corrupt_producer_id_hides_no_first_attempt),
         TEST(a_long_search_goes_on_with_each_attempt),
         TEST(evicted_producers_are_remembered_for_five_minutes),
