@@ -191,8 +191,9 @@ struct stele_read {
 
 /** No CRC covers the base offset and the leader epoch of a batch, so they are verified here for the whole slice, unless
  * the log is warm at that offset. The slice ends before a corrupt batch, which may be recorded as damage although the
- * read succeeds. An offset at the bound gives an empty slice. Errors: OFFSET_OUT_OF_RANGE (below start or above end),
- * DAMAGED_RANGE, IO (the log is now FAILED), OFFLINE, NO_MEMORY. */
+ * read succeeds. An offset at the bound gives an empty slice, and so does a gap or a verified batch that reaches the
+ * bound. Errors: OFFSET_OUT_OF_RANGE (below start or above end), DAMAGED_RANGE, IO (the log is now FAILED), OFFLINE,
+ * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *read,
                                                struct stele_slice *out_slice);
 void stele_slice_release(struct stele_slice *slice);

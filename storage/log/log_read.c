@@ -3,6 +3,8 @@
 #include "base/guard.h"
 #include "storage/log/log_struct.h"
 
+enum { GUARD_EMPTY_READ_IS_VERIFIED = 3448 };
+
 enum {
     LOAD_BYTES = 256 << 10,
     WARM_MS = 1000, /* so long what was written is not written back yet, and stays in the page cache */
@@ -88,6 +90,16 @@ static enum stele_err check_headers(struct stele_log *log, int at, const struct 
     return STELE_OK;
 }
 
+/* Callers take an empty slice for a gap up to the bound, so the header that reaches the bound must be right. */
+static enum stele_err check_at_bound(struct stele_log *log, int at, const struct stele_read *read, int64_t pos,
+                                     const struct stele_batch_header *header, bool is_examined)
+{
+    const struct stele_slice slice = {
+        .pos = pos, .base_offset = header->base_offset, .first_bytes = header->length + STELE_BATCH_PREFIX_BYTES};
+    int64_t bytes = 0;
+    return check_headers(log, at, read, &slice, is_examined, &bytes);
+}
+
 static enum stele_err make_slice(struct stele_log *log, int at, const struct stele_read *read, int64_t pos,
                                  const struct stele_batch_header *header, bool is_examined, struct stele_slice *out)
 {
@@ -100,6 +112,13 @@ static enum stele_err make_slice(struct stele_log *log, int at, const struct ste
         return err;
     if (pos >= sound_bytes(log, seg, pos)) /* the batch after a gap that holds the offset */
         return STELE_DAMAGED_RANGE;
+    if (end - pos < first && STELE_GUARD(GUARD_EMPTY_READ_IS_VERIFIED)) {
+        if (stele_batch_last_offset(header) < read->bound) /* the search for the bound stopped at a corrupt header */
+            end = stele_min_i64(pos + first, sound_bytes(log, seg, pos));
+        err = check_at_bound(log, at, read, pos, header, is_examined);
+        if (err != STELE_OK)
+            return err;
+    }
     int64_t wanted = (int64_t)stele_min_size(read->max_bytes, INT32_MAX);
     if (wanted < first && read->min_one)
         wanted = first;

@@ -107,6 +107,36 @@ static void a_corrupt_batch_becomes_damage(void **state)
     assert_int_equal(stele_log_damage_offset(w->log), 2);
 }
 
+static void export_with_a_flip(int64_t offset, int64_t header_pos)
+{
+    enum { BATCHES = 20, BOUND = 4 }; /* a segment has the headers of its last batches in memory */
+    void *state = NULL;
+    struct exported exported;
+    assert_int_equal(clean_set_up(&state), 0);
+    struct log_world *w = &((struct clean_world *)state)->w;
+    world_append(w, BATCHES, 0);
+    const int64_t batch_bytes = stele_log_bytes(w->log) / BATCHES;
+    world_flip(w, world_file(0, ".log"), offset * batch_bytes + header_pos);
+    const enum stele_err err = export_log(w, BOUND, 1, &exported);
+    assert_int_equal(exported.bytes, exported.end_offset * batch_bytes);
+    assert_int_equal(err, STELE_DAMAGED_RANGE);
+    assert_int_equal(stele_log_damage_offset(w->log), offset);
+    assert_int_equal(clean_tear_down(&state), 0);
+}
+
+/* The bound is inside the segment, as the last stable offset usually is. */
+static void a_corrupt_offset_is_no_gap(void **state)
+{
+    enum { LAST_OFFSET_DELTA = STELE_BATCH_POS_ATTRIBUTES + 2 };
+    (void)state;
+    for (int64_t offset = 0; offset < 4; offset++) {
+        for (int64_t pos = 0; pos < STELE_BATCH_POS_LENGTH; pos++)
+            export_with_a_flip(offset, pos);
+        for (int64_t pos = LAST_OFFSET_DELTA; pos < LAST_OFFSET_DELTA + 4; pos++)
+            export_with_a_flip(offset, pos);
+    }
+}
+
 static void retention_stops_at_the_tiered_end(void **state)
 {
     struct clean_world *c = *state;
@@ -134,9 +164,9 @@ static void retention_stops_at_the_tiered_end(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(every_batch_is_exported_once),      CASE(an_export_passes_gaps),
-        CASE(aborts_come_from_the_batches),      CASE(a_corrupt_batch_becomes_damage),
-        CASE(retention_stops_at_the_tiered_end),
+        CASE(every_batch_is_exported_once),           CASE(an_export_passes_gaps),
+        CASE(aborts_come_from_the_batches),           CASE(a_corrupt_batch_becomes_damage),
+        cmocka_unit_test(a_corrupt_offset_is_no_gap), CASE(retention_stops_at_the_tiered_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
