@@ -137,6 +137,32 @@ static void a_corrupt_offset_is_no_gap(void **state)
     }
 }
 
+/* The batch at the offset is found in memory, but a bound inside a batch is looked up in the file. */
+static void a_corrupt_offset_hides_no_later_batch(void **state)
+{
+    enum { BATCHES = 10 };
+    struct log_world *w = &((struct clean_world *)*state)->w;
+    const struct stele_batch_options options = world_options(STELE_NO_PRODUCER_ID, -1, 0);
+    const struct stele_record_in record = {.timestamp = WORLD_TIME, .value = "x", .value_bytes = 1};
+    const struct stele_read read = {.offset = BATCHES - 1, .bound = BATCHES + 1, .max_bytes = 1, .min_one = true};
+    struct stele_batch_builder *builder = stele_batch_builder_new(w->test.env.mem, &options);
+    struct stele_buf *pair = NULL;
+    struct stele_slice slice;
+    assert_ok(stele_batch_builder_add(builder, &record));
+    assert_ok(stele_batch_builder_add(builder, &record));
+    assert_ok(stele_batch_builder_finish(builder, &pair));
+    stele_batch_builder_free(builder);
+    w->open.config.index_interval_bytes = 4096;
+    clean_configure(*state);
+    world_append(w, BATCHES, 0);
+    assert_ok(world_put(w, pair, STELE_ORIGIN_CLIENT, 0));
+    world_flip(w, world_file(0, ".log"), 2);
+    assert_ok(stele_log_read(w->log, &read, &slice));
+    assert_int_equal(slice.base_offset, read.offset);
+    assert_true(slice.bytes > 0);
+    stele_slice_release(&slice);
+}
+
 static void retention_stops_at_the_tiered_end(void **state)
 {
     struct clean_world *c = *state;
@@ -166,7 +192,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(every_batch_is_exported_once),           CASE(an_export_passes_gaps),
         CASE(aborts_come_from_the_batches),           CASE(a_corrupt_batch_becomes_damage),
-        cmocka_unit_test(a_corrupt_offset_is_no_gap), CASE(retention_stops_at_the_tiered_end),
+        cmocka_unit_test(a_corrupt_offset_is_no_gap), CASE(a_corrupt_offset_hides_no_later_batch),
+        CASE(retention_stops_at_the_tiered_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
