@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/guard.h"
 
+enum { GUARD_SLOW_FOLLOWER_REWINDS = 3449 };
+
 bool stele_stream_take_fetch(struct stele_stream *stream, const struct stele_fetch_line *line)
 {
     const bool is_same_epoch = stream->leader_epoch == line->leader_epoch || !STELE_GUARD(281);
@@ -78,6 +80,16 @@ bool stele_stream_reader_ticket(struct stele_stream_reader *reader, uint64_t req
     *out_ticket = reader->ticket;
     out_ticket->fetch_offset = place->fetch_offset;
     out_ticket->last_fetched_epoch = place->last_fetched_epoch;
+    return true;
+}
+
+bool stele_stream_reader_declines(struct stele_stream_reader *reader, const struct stele_stream_place *place,
+                                  size_t record_bytes, const struct stele_follower_ticket *last, int64_t busy_us)
+{
+    if (busy_us < STELE_STREAM_BUSY_US || record_bytes == 0 || record_bytes >= STELE_STREAM_SMALL_BYTES ||
+        place->fetch_offset == last->fetch_offset || !STELE_GUARD(GUARD_SLOW_FOLLOWER_REWINDS))
+        return false;
+    reader->is_in_step = false;
     return true;
 }
 

@@ -13,7 +13,9 @@
  *  3. A follower whose log does not end where the leader goes on rewinds with its next fetch. It ignores the results
  *     that the leader made before that fetch arrived, so one refusal costs one rewind.
  *  4. Between two real fetches of a partition, the leader sends at most the window plus one result. The session as a
- *     whole has the same bound on what is unacknowledged (struct stele_stream_window). */
+ *     whole has the same bound on what is unacknowledged (struct stele_stream_window).
+ *  5. A follower that writes more slowly than small results arrive rewinds, and gets their records in one result. It
+ *     never declines the result for its last real fetch. */
 #ifndef STELE_REPLICATION_FETCH_STREAM_H
 #define STELE_REPLICATION_FETCH_STREAM_H
 
@@ -63,6 +65,16 @@ bool stele_stream_reader_fetch(struct stele_stream_reader *reader, uint64_t requ
 bool stele_stream_reader_ticket(struct stele_stream_reader *reader, uint64_t request,
                                 const struct stele_stream_place *place, const struct stele_log_view *log,
                                 struct stele_follower_ticket *out_ticket);
+/** Each result with records costs the follower one write, however small it is. */
+enum {
+    STELE_STREAM_SMALL_BYTES = 64 << 10, /* of records; fewer are better sent together with the next ones */
+    STELE_STREAM_BUSY_US = 50000,        /* for the responses between two requests; after it, small results wait */
+};
+
+/** True: the result is ignored, and the next fetch rewinds (invariant 5). `last` is the ticket of the last real fetch,
+ * and `busy_us` the time that the responses since the follower could last send a request have taken. */
+bool stele_stream_reader_declines(struct stele_stream_reader *reader, const struct stele_stream_place *place,
+                                  size_t record_bytes, const struct stele_follower_ticket *last, int64_t busy_us);
 /** Call it when the machine's update for that result has been carried out. */
 void stele_stream_reader_handled(struct stele_stream_reader *reader, const struct stele_stream_place *place,
                                  const struct stele_fetch_answer *answer, int64_t log_end_offset);

@@ -227,6 +227,26 @@ static void test_window_bounds_what_paused_followers_get(void **unused)
     end();
 }
 
+/* The leader makes a response for each write, several times as often as the follower can append one. */
+static void test_follower_with_a_slow_disk_gets_small_writes_together(void **unused)
+{
+    enum { CALL_US = 10000, INTERVAL_US = 2000, WRITES = 500 };
+    (void)unused;
+    begin_distant(NULL);
+    sim_disk_set_rates(cluster.nodes[others[1] - 1].disk,
+                       &(struct sim_disk_rates){.call_us_min = CALL_US, .call_us_max = CALL_US});
+    int64_t lag_max = 0;
+    for (int i = 0; i < WRITES; i++) {
+        assert_ok(put(1, 1));
+        cluster_nodes_run(&cluster, INTERVAL_US);
+        const struct stele_log *log = replica(leader)->log;
+        lag_max = stele_max_i64(lag_max, stele_log_end_offset(log) - stele_log_high_watermark(log));
+    }
+    assert_in_range(lag_max, 1, WRITES / 4);
+    assert_int_equal(metric(leader, "stele_isr_shrinks_total"), 0);
+    end();
+}
+
 /* Each response is cut at replica.fetch.max.bytes, in the middle of a batch. */
 static void test_catching_up_needs_no_rewind(void **unused)
 {
@@ -552,6 +572,7 @@ int main(void)
         cmocka_unit_test(test_flush_messages_is_not_streamed),
         cmocka_unit_test(test_partition_moves_more_than_one_response_in_a_round_trip),
         cmocka_unit_test(test_window_bounds_what_paused_followers_get),
+        cmocka_unit_test(test_follower_with_a_slow_disk_gets_small_writes_together),
         cmocka_unit_test(test_catching_up_needs_no_rewind),
         cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
         cmocka_unit_test(test_writes_share_responses_on_a_fast_network),

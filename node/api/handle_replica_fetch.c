@@ -10,9 +10,8 @@
 #include <string.h>
 
 enum {
-    /* After a response with fewer record bytes, more records wait until everything is acknowledged or the pause is
-     * over. Small writes then share responses: on a fast network as without a stream, on a slow one by the ms. */
-    SMALL_RESPONSE_BYTES = 64 << 10,
+    /* After a small response, more records wait until everything is acknowledged or the pause is over. Small writes
+     * then share responses: on a fast network as without a stream, on a slow one by the ms. */
     PAUSE_US = 750,
     STREAM_ARENA_BYTES_MAX = 4 << 20, /* a request whose responses have taken more gets its last one */
 };
@@ -173,7 +172,7 @@ static void answer_in_stream(struct stele_replica_fetch *fetch)
     stele_stream_window_use(&session->window, fetch->result_count, call->piece_bytes);
     if (call->piece_count > 0)
         session->paused_until_us =
-            call->piece_bytes < SMALL_RESPONSE_BYTES ? stele_env_mono_us(call->shard->env) + PAUSE_US : 0;
+            call->piece_bytes < STELE_STREAM_SMALL_BYTES ? stele_env_mono_us(call->shard->env) + PAUSE_US : 0;
     const bool is_open = stele_stream_window_is_open(&session->window, window_of(fetch));
     STELE_METRIC_ADD(call->shard->env->metrics, replica_window_full, !is_open && call->piece_count > 0);
     response->is_streamed = true;

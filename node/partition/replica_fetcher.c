@@ -36,6 +36,7 @@ struct stele_replica_fetcher {
     int under_way; /* 0: there is no call. Otherwise requests without a response, or 1 if the leader streams */
     bool is_streamed;
     int64_t received_bytes, acked_bytes; /* of the stream's window: as last received, and as last sent back */
+    int64_t taken_us;                    /* by responses, since the last chance to send a request */
     int64_t rest_until_ms;
     struct stele_timer timer;
 
@@ -281,7 +282,7 @@ static struct stele_fetch_answer answer_of(const struct stele_fetch_result *resu
 }
 
 static void take_streamed(struct stele_replica_line *line, uint64_t number, const struct stele_fetch_result *result,
-                          const struct stele_replica_answer *answer)
+                          const struct stele_replica_answer *answer, int64_t busy_us)
 {
     struct stele_partition *partition = line->partition;
     const struct stele_stream_place place = {.fetch_offset = result->stream_fetch_offset,
@@ -294,7 +295,8 @@ static void take_streamed(struct stele_replica_line *line, uint64_t number, cons
         return;
     }
     const struct stele_log_view view = stele_replica__view(partition);
-    if (!stele_stream_reader_ticket(&line->reader, number, &place, &view, &ticket))
+    if (!stele_stream_reader_ticket(&line->reader, number, &place, &view, &ticket) ||
+        stele_stream_reader_declines(&line->reader, &place, answer->count, &line->asked[0].ticket, busy_us))
         return;
     stele_replica__answered(partition, &ticket, answer);
     if (partition->replica.line == NULL)
@@ -317,7 +319,7 @@ static void take_result(struct stele_replica_fetcher *fetcher, uint64_t number, 
     struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
     stele_fetcher_touch(&line->entry);
     if (fetcher->is_streamed) {
-        take_streamed(line, number, result, &answer);
+        take_streamed(line, number, result, &answer, fetcher->taken_us);
         return;
     }
     struct stele_follower_ticket ticket = *known;
@@ -343,10 +345,12 @@ static bool take_answer(struct stele_replica_fetcher *fetcher, uint64_t number, 
     fetcher->received_bytes = response->stream_sent_bytes;
     /* The frame is this node's alone: batches are appended from it. */
     uint8_t *at = answer->frame->bytes + (answer->records - answer->frame->bytes);
+    const int64_t began_us = stele_env_mono_us(fetcher->shard->env);
     for (size_t i = 0; i < response->result_count; i++) {
         take_result(fetcher, number, &response->results[i], at);
         at += response->results[i].records_bytes;
     }
+    fetcher->taken_us += stele_env_mono_us(fetcher->shard->env) - began_us;
     return true;
 }
 
@@ -570,6 +574,7 @@ static void kick_arrived(struct stele_task *task)
     struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(task, struct stele_replica_fetcher, kick_task);
     struct stele_shard *shard = fetcher->shard;
     fetcher->is_kicked = false;
+    fetcher->taken_us = 0;
     if (shard->fetchers.is_stopped)
         return;
     const int64_t now_ms = stele_env_mono_ms(shard->env);

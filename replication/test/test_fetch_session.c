@@ -542,6 +542,27 @@ static void test_reader_rewinds_unless_it_took_everything(void **state)
         continues_after((struct stele_fetch_answer){.err = STELE_DAMAGED_RANGE, .diverging = {-1, -1}}, 10, 10));
 }
 
+static bool declines(int64_t fetch_offset, size_t record_bytes, int64_t busy_us)
+{
+    struct stele_stream_reader reader = {.first_request = 0};
+    const struct stele_follower_ticket last = {.leader_epoch = 5, .fetch_offset = 10};
+    const struct stele_stream_place place = {.fetch_offset = fetch_offset, .next_offset = fetch_offset + 1};
+    assert_false(stele_stream_reader_fetch(&reader, 1, &last));
+    const bool is_declined = stele_stream_reader_declines(&reader, &place, record_bytes, &last, busy_us);
+    assert_int_equal(stele_stream_reader_fetch(&reader, 2, &last), !is_declined);
+    return is_declined;
+}
+
+static void test_busy_reader_declines_only_small_results_sent_ahead(void **state)
+{
+    (void)state;
+    assert_true(declines(11, STELE_STREAM_SMALL_BYTES - 1, STELE_STREAM_BUSY_US));
+    assert_false(declines(11, STELE_STREAM_SMALL_BYTES - 1, STELE_STREAM_BUSY_US - 1));
+    assert_false(declines(11, STELE_STREAM_SMALL_BYTES, STELE_STREAM_BUSY_US));
+    assert_false(declines(11, 0, STELE_STREAM_BUSY_US));
+    assert_false(declines(10, 1, STELE_STREAM_BUSY_US));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -558,6 +579,7 @@ int main(void)
         cmocka_unit_test(test_window_counts_what_is_unacknowledged),
         cmocka_unit_test(test_reader_takes_results_for_its_own_fetch),
         cmocka_unit_test(test_reader_rewinds_unless_it_took_everything),
+        cmocka_unit_test(test_busy_reader_declines_only_small_results_sent_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
