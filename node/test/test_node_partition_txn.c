@@ -317,6 +317,40 @@ static void test_order(void **state)
     node_world_free(the.world);
 }
 
+static enum stele_err repeat_batch(int32_t sequence)
+{
+    put(the.conn, (struct batch){.pid = PID, .sequence = sequence, .is_v1 = true});
+    if (the.asked_count > 0)
+        admit(1, 20);
+    return result_of(the.conn).err;
+}
+
+/* The batches got no response, so the client uses their sequence numbers again in its next transaction. */
+static void test_an_aborted_batch_is_no_duplicate(void **state)
+{
+    (void)state;
+    begin(1);
+    open_txn((struct batch){.pid = PID, .is_v1 = true}, 10);
+    assert_ok(mark(commit_of(PID, 0, 11)));
+    open_txn((struct batch){.pid = PID, .sequence = 1, .is_v1 = true}, 12);
+    assert_ok(repeat_batch(2));
+    assert_ok(repeat_batch(1));
+    assert_ok(mark(abort_of(PID, 0, 13)));
+    assert_int_equal(repeat_batch(1), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(repeat_batch(2), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_log(5, 5);
+
+    assert_ok(node_world_stop(the.world));
+    start();
+    assert_int_equal(repeat_batch(1), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER); /* only a search finds it */
+    assert_int_equal(repeat_batch(2), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    open_txn((struct batch){.pid = PID, .sequence = 3, .is_v1 = true}, 20);
+    assert_int_equal(repeat_batch(2), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_ok(repeat_batch(3));
+    assert_log(5, 6);
+    node_world_free(the.world);
+}
+
 static void test_refusals(void **state)
 {
     (void)state;
@@ -1216,6 +1250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_an_aborted_batch_is_no_duplicate),
         cmocka_unit_test(test_late_admission),
         cmocka_unit_test(test_late_marker),
         cmocka_unit_test(test_hanging),

@@ -171,6 +171,9 @@ static enum stele_err check_producers(struct appending *a, struct stele_duplicat
             (err == STELE_OK && a->in->origin == STELE_ORIGIN_CLIENT &&
              stele_producers_may_be_evicted(log->producers, header->producer_id)))
             err = stele_log__find_retried(log, a->in, header, &is_duplicate, out_duplicate);
+        if (err == STELE_OK && is_duplicate &&
+            stele_producers_may_be_aborted(log->producers, header, out_duplicate->base_offset))
+            err = STELE_OUT_OF_ORDER_SEQUENCE_NUMBER;
         if (err == STELE_OK && !is_duplicate)
             err = stele_producers_reserve(log->producers, header->producer_id, i + 1);
         if (err != STELE_OK)

@@ -10,6 +10,7 @@
 #pragma GCC diagnostic ignored "-Wsign-conversion"
 #pragma GCC diagnostic ignored "-Wswitch-enum"
 
+enum { GUARD_ABORTED_BATCH_IS_NO_DUPLICATE = 3450 };
 enum { SNAPSHOT_VERSION = 1, LOAD_ENTRIES = 1024, STEADY_SPAN_MS = 1000, DONE_KEPT = 32 };
 
 struct stele_producers *stele_producers_new(struct stele_mem *mem, int64_t expiration_ms)
@@ -223,6 +224,18 @@ int stele_producers_forgotten(const struct stele_producers *producers, const str
     return STELE_PRODUCER_BATCHES_MAX - producer->batch_count;
 }
 
+bool stele_producers_may_be_aborted(const struct stele_producers *producers, const struct stele_batch_header *header,
+                                    int64_t offset)
+{
+    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) == 0 || !STELE_GUARD(GUARD_ABORTED_BATCH_IS_NO_DUPLICATE))
+        return false;
+    const struct stele_known_producer *producer = find(producers, header->producer_id);
+    if (producer == NULL)
+        return true;
+    const bool is_open = producer->txn_first_offset >= 0 && offset >= producer->txn_first_offset;
+    return !is_open && !producer->has_committed;
+}
+
 static bool is_next_sequence(const struct stele_known_producer *producer, const struct stele_batch_header *header)
 {
     int32_t first = header->base_sequence;
@@ -359,6 +372,7 @@ static bool apply_marker(struct stele_producers *producers, struct stele_known_p
                                                 .first_offset = producer->txn_first_offset,
                                                 .last_offset = header->base_offset,
                                                 .is_aborted = control->type == STELE_CONTROL_ABORT};
+        producer->has_committed = !out_txn->is_aborted;
         producer->txn_first_offset = -1;
         stele_producers__unlink(producer);
         STELE_ASSERT(producers->done_count < producers->done_capacity);

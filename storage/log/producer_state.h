@@ -49,6 +49,10 @@ STELE_MUST_CHECK enum stele_err stele_producers_check(const struct stele_produce
  * are not known here and could be the batch of `header`. Unless that is 0, they lie below offset `*out_below`. */
 int stele_producers_forgotten(const struct stele_producers *producers, const struct stele_batch_header *header,
                               int64_t *out_below);
+/** Whether the batch at `offset`, which `header` repeats, may belong to an aborted transaction. It must not count as a
+ * duplicate then: after an abort, librdkafka gives new records the sequence numbers of a batch that got no response. */
+bool stele_producers_may_be_aborted(const struct stele_producers *producers, const struct stele_batch_header *header,
+                                    int64_t offset);
 /** Whether the producer is not known, but the log may have a batch that it can still retry. */
 bool stele_producers_may_be_evicted(const struct stele_producers *producers, int64_t producer_id);
 struct stele_evicted *stele_producers_evicted(struct stele_producers *producers);

@@ -46,6 +46,7 @@ struct stele_known_producer {
     int16_t epoch;
     uint8_t batch_count;
     bool lacks_batches;  /* of its epoch, before the first of `batches`: a snapshot holds only one, or it was evicted */
+    bool has_committed;  /* the last of its transactions that ended here. False if unknown: a snapshot does not say */
     bool is_new;         /* reserved, not yet applied */
     bool is_uncommitted; /* it is in that list, or in a pool and in the open list */
     bool is_pinned;      /* it is in a pool and in the open list */
