@@ -388,8 +388,9 @@ static void report_hung(struct stele_survey *survey, const struct stele_doctor_n
     struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_DISKS, "hung", STELE_SEVERITY_CRITICAL,
                                                        node->id, "A disk of node %d hangs", (int)node->id);
     stele_rule_cause(survey, finding,
-                     "An operation has not returned within log.dir.io.timeout.ms, so the node gives up the "
-                     "partitions that a healthy replica can lead. It rejoins when the disk responds.");
+                     "For log.dir.io.timeout.ms, an operation has not returned or every small write has been slow. "
+                     "So the node gives up the partitions that a healthy replica can lead. It rejoins when the disk "
+                     "responds.");
     stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
                    stele_rule_text(survey, "Look for I/O errors and blocked tasks on node %d.", (int)node->id),
                    "dmesg --level=err,warn");

@@ -156,6 +156,7 @@ stele_module(node
         core/settings.c
         core/shard.c
         core/shard_claims.c
+        core/slow_appends.c
         core/slowlog.c
         core/stages.c
         core/throttle.c
@@ -391,6 +392,7 @@ target_link_libraries(stele_node_world PRIVATE stele_flags PUBLIC stele_test_sup
 stele_test(test/test_access_table.c DEPS stele_node_world)
 stele_test(test/test_hidden_names.c DEPS stele_node_world)
 stele_test(test/test_active_partitions.c DEPS stele_node_world)
+stele_test(test/test_slow_appends.c DEPS stele::node stele_test_support)
 stele_test(test/test_upload_plan.c DEPS stele::node stele_test_support)
 stele_test(test/test_snapshot_history.c DEPS stele::node stele_test_support)
 stele_fuzz(test/fuzz_bucket_keys.c DEPS stele::node CORPUS test/corpus/bucket_keys)

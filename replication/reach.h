@@ -99,7 +99,7 @@ int64_t stele_reach_probe_timeout_ms(const struct stele_reach_link *link);
 /** The controller's verdict on a replica. */
 enum stele_fitness {
     STELE_FIT,
-    STELE_FIT_DISK_SLOW, /* an operation has recently taken half of log.dir.io.timeout.ms */
+    STELE_FIT_DISK_SLOW, /* its disk is halfway to counting as hung */
     STELE_UNFIT_STALE,   /* its node has stopped applying metadata */
     STELE_UNFIT_UNAWARE, /* the same, and it was elected after that */
     STELE_UNFIT_DISK_HUNG,

@@ -96,8 +96,8 @@ enum stele_node_state {
 /** What a node reports of its disks. It is not stored: a new controller learns it from the next heartbeat. */
 struct stele_disk_report {
     int32_t full_directory_count;
-    bool is_hung; /* an operation has not returned within log.dir.io.timeout.ms */
-    bool is_slow; /* one has recently taken half of that time */
+    bool is_hung; /* for log.dir.io.timeout.ms, an operation has not returned or every append has been slow */
+    bool is_slow; /* an operation has recently taken half of that time, or appends are half as slow */
 };
 
 /** What the controller has seen of a node's work. Like a session, it is not stored. */

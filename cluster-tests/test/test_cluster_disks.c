@@ -513,6 +513,61 @@ static void test_hung_node_keeps_what_nobody_else_can_lead(void **state)
     }
 }
 
+static void slow_writes(int32_t node_id, int64_t ms)
+{
+    sim_disk_break(disk_of(node_id), "*/t-0/*.log", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_OK, ms * 1000);
+}
+
+static void write_for(int64_t seconds)
+{
+    const int64_t until_us = sim_world_now_us(&cluster.world) + seconds * SECOND_US;
+    while (sim_world_now_us(&cluster.world) < until_us) {
+        struct cluster_ask *asked = start_put();
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+        cluster_ask_end(asked);
+    }
+}
+
+static void test_node_whose_every_write_is_slow_gives_up(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        begin_with(i == 0 ? led_by_controller : led_by_other, 3, "2", "a");
+        const int32_t slow = i < 2 ? partition()->leader_id : others[1];
+        slow_writes(slow, 50);
+        write_for(14);
+        assert_int_not_equal(partition()->leader_id, slow);
+        assert_false(is_in_isr(slow));
+        assert_true(described(slow).is_disk_hung);
+        assert_int_equal(metric(slow, "stele_disk_hung"), 1);
+        const int32_t epoch = partition()->partition_epoch;
+        write_for(22);
+        assert_int_equal(partition()->partition_epoch, epoch);
+        sim_disk_mend(disk_of(slow), "*/t-0/*.log");
+        write_for(4);
+        assert_true(is_in_isr(slow) && !described(slow).is_disk_hung);
+        end();
+    }
+}
+
+/* The other nodes are as slow, or just below the limit. */
+static void test_nothing_moves_if_all_disks_are_slow(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        begin_with(led_by_other, 3, "2", "a");
+        const int32_t epoch = partition()->partition_epoch;
+        for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+            slow_writes(id, i == 0 || id == others[0] ? 50 : 15);
+        write_for(25);
+        assert_int_equal(partition()->partition_epoch, epoch);
+        assert_true(described(others[0]).is_disk_hung && !described(others[0]).is_fenced);
+        assert_false(cluster.nodes[others[0] - 1].node->context.is_disk_hung); /* so it stays ready */
+        assert_ok(put(-1, 1));
+        end();
+    }
+}
+
 static void test_slow_disk_or_pause_is_no_hang(void **state)
 {
     (void)state;
@@ -681,6 +736,8 @@ int main(void)
         cmocka_unit_test(test_retention_passes_an_uncommitted_tail),
         cmocka_unit_test(test_hung_leader_gives_up),
         cmocka_unit_test(test_hung_node_keeps_what_nobody_else_can_lead),
+        cmocka_unit_test(test_node_whose_every_write_is_slow_gives_up),
+        cmocka_unit_test(test_nothing_moves_if_all_disks_are_slow),
         cmocka_unit_test(test_slow_disk_or_pause_is_no_hang),
         cmocka_unit_test(test_first_directory_fails_at_the_registration),
         cmocka_unit_test(test_restart_without_inodes),

@@ -78,28 +78,40 @@ static void measure(struct stele_disk_monitor *monitor)
 
 /* Hung operations. */
 
-static void check_hang(struct stele_disk_monitor *monitor)
+static void check_oldest_operation(struct stele_disk_monitor *monitor, int64_t timeout_ms)
 {
-    struct stele_broker *broker = monitor->broker;
-    const struct stele_node_options *options = &broker->node->options;
-    const int64_t timeout_ms = stele_settings_int(broker->node->settings, "log.dir.io.timeout.ms");
+    struct stele_node_context *node = monitor->broker->node;
+    struct stele_env *env = monitor->broker->shard->env;
+    const struct stele_node_options *options = &node->options;
     const int64_t began_us = options->oldest_io_us != NULL && timeout_ms > 0 ? options->oldest_io_us(options->arg) : -1;
     const bool is_same = began_us >= 0 && began_us == monitor->oldest_io_us;
     monitor->oldest_io_us = began_us;
     monitor->stalled_ms = is_same ? monitor->stalled_ms + CHECK_MS : 0;
-    const int64_t now_ms = stele_env_mono_ms(broker->shard->env);
-    const bool is_late = began_us >= 0 && stele_env_mono_us(broker->shard->env) - began_us >= timeout_ms * 500;
+    const bool is_late = began_us >= 0 && stele_env_mono_us(env) - began_us >= timeout_ms * 500;
     if (is_late)
-        monitor->slow_until_ms = now_ms + timeout_ms;
-    const bool is_slow = now_ms < monitor->slow_until_ms;
+        monitor->slow_until_ms = stele_env_mono_ms(env) + timeout_ms;
     /* When the oldest operation returns, another may have been stuck for almost as long. */
-    const bool is_hung = (monitor->report.is_hung && is_late) || (is_same && monitor->stalled_ms >= timeout_ms);
-    if (is_hung != monitor->report.is_hung)
-        stele_trace(broker->shard->env, is_hung ? STELE_TRACE_DISK_HUNG : STELE_TRACE_DISK_RESPONDS, NULL, NULL,
-                    monitor->stalled_ms, timeout_ms, 0);
-    else if (is_slow == monitor->report.is_slow)
+    node->is_disk_hung = (node->is_disk_hung && is_late) || (is_same && monitor->stalled_ms >= timeout_ms);
+}
+
+static void check_hang(struct stele_disk_monitor *monitor)
+{
+    struct stele_broker *broker = monitor->broker;
+    struct stele_node_context *node = broker->node;
+    struct stele_env *env = broker->shard->env;
+    const int64_t timeout_ms = stele_settings_int(node->settings, "log.dir.io.timeout.ms");
+    check_oldest_operation(monitor, timeout_ms);
+    stele_slow_appends_check(&node->slow_appends, CHECK_MS, timeout_ms);
+    const bool is_hung = node->is_disk_hung || node->slow_appends.is_too_slow;
+    const bool is_slow = stele_env_mono_ms(env) < monitor->slow_until_ms || node->slow_appends.is_slow;
+    if (is_hung == monitor->report.is_hung && is_slow == monitor->report.is_slow)
         return;
-    monitor->report.is_hung = broker->node->is_disk_hung = is_hung;
+    if (is_hung && !monitor->report.is_hung && !node->is_disk_hung)
+        stele_trace(env, STELE_TRACE_DISK_TOO_SLOW, NULL, NULL, stele_slow_appends_limit_ms(timeout_ms), timeout_ms, 0);
+    else if (is_hung != monitor->report.is_hung)
+        stele_trace(env, is_hung ? STELE_TRACE_DISK_HUNG : STELE_TRACE_DISK_RESPONDS, NULL, NULL, monitor->stalled_ms,
+                    timeout_ms, 0);
+    monitor->report.is_hung = is_hung;
     monitor->report.is_slow = is_slow;
     stele_life_report_disks(&broker->life, monitor->report);
 }

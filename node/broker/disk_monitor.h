@@ -2,7 +2,10 @@
  * Belongs to the control shard.
  *
  * A disk hangs when one single operation has been in progress for log.dir.io.timeout.ms. The time is counted in checks,
- * so a pause of the whole process adds at most one. Many slow operations, or a long queue of jobs, are no hang. */
+ * so a pause of the whole process adds at most one. Slow jobs, or a long queue of them, are no hang.
+ *
+ * A disk on which every append is slow (node/core/slow_appends.h) is reported as hung too. The node stays ready then,
+ * because it still serves, and all other nodes may be as slow. */
 #ifndef STELE_NODE_BROKER_DISK_MONITOR_H
 #define STELE_NODE_BROKER_DISK_MONITOR_H
 

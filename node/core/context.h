@@ -10,6 +10,7 @@
 #include "node/core/quorum_loss.h"
 #include "node/core/shard.h"
 #include "node/core/share_limits.h"
+#include "node/core/slow_appends.h"
 #include "replication/clock_check.h"
 
 struct stele_log_dirs;
@@ -163,6 +164,7 @@ struct stele_node_context {
     struct stele_node_limits limits;
     struct stele_share_limits share_limits;
     struct stele_throttle throttle;
+    struct stele_slow_appends slow_appends;
     struct stele_quota_buckets *_Atomic quota_buckets; /* NULL until a client quota applies to a request */
     int32_t node_id;
     _Atomic int64_t node_epoch; /* the broker epoch; -1: not registered */

@@ -302,7 +302,7 @@ static void take_control(struct stele_observation *observation, struct stele_sha
     views->build_info = 1;
     views->uptime = stele_env_mono_us(shard->env) - node->began_us;
     views->is_serving = node->phase == STELE_PHASE_SERVING;
-    views->is_disk_hung = node->is_disk_hung;
+    views->is_disk_hung = node->is_disk_hung || node->slow_appends.is_too_slow;
     views->shards = node->shard_count - STELE_SHARD_DATA;
     views->memory = node->mem->total_bytes;
     views->memory_limit = node->mem->limit_bytes;

@@ -339,6 +339,7 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
                                   .origin = STELE_ORIGIN_REPLICATION,
                                   .leader_epoch = partition->replica.follower.leader_epoch,
                                   .is_checked = true};
+        const int64_t began_us = stele_env_mono_us(partition->shard->env);
         err = stele_log_append(partition->log, &in, &appended);
         if (err == STELE_NO_SPACE)
             stele_log_dirs_take(dirs, partition->dir, INT64_MAX);
@@ -346,6 +347,8 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
             break;
         size_t taken = bytes_of_batches(bytes + at, appended.batches);
         at += taken;
+        stele_slow_appends_note(&partition->shard->node->slow_appends, taken,
+                                stele_env_mono_us(partition->shard->env) - began_us);
         stele_partition__correct_mtime(partition);
         stele_log_dirs_take(dirs, partition->dir, (int64_t)taken);
         STELE_METRIC_ADD(partition->shard->env->metrics, replication_received, taken);

@@ -115,6 +115,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
     struct stele_older_batches older;
     if (!produce->is_internal && stele_partition__older_batches(partition, &produce->validated.header, &older))
         in.older = &older;
+    const int64_t began_us = stele_env_mono_us(env);
     enum stele_err err =
         !produce->is_internal && stele_partition__awaits_recall(partition, produce->validated.header.producer_id)
             ? STELE_OPERATION_NOT_ATTEMPTED
@@ -139,6 +140,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
     partition->shard->is_changed = true;
     wait_for_ack(partition, produce);
     if (!produce->appended.is_duplicate) {
+        stele_slow_appends_note(&partition->shard->node->slow_appends, in.count, produce->appended_us - began_us);
         stele_partition__correct_mtime(partition);
         stele_replica__appended(partition, (int64_t)in.count);
     }
