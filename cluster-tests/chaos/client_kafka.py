@@ -87,9 +87,16 @@ class Consumer:
         if message is None:
             return None
         if error := message.error():
+            if error.code() == kafka.KafkaError.NOT_COORDINATOR:
+                self._fetch_offsets_again()
             raise (FinalError if error.fatal() or error.name().endswith(FINAL_NAMES) else ClientError)(error.str())
         record = dict(message.headers() or []).get("id", b"").decode(errors="replace")
         return Message(message.topic(), message.partition(), message.offset(), record, message.key(), message.value())
+
+    def _fetch_offsets_again(self) -> None:
+        """If the coordinator moves right after a rebalance, librdkafka reports that and never starts to fetch."""
+        if all(row.offset < 0 for row in self._consumer.position(self._consumer.assignment())):
+            self._consumer.assign(self._consumer.assignment())
 
     def commit(self, offsets: dict[Partition, int], commit_id: str) -> None:
         rows = [kafka.TopicPartition(*partition, offset) for partition, offset in offsets.items()]
