@@ -66,6 +66,7 @@
     P(ROT_EPOCHS)                                                                                                      \
     P(ROT_HISTORY)                                                                                                     \
     P(ROT_CHECKPOINT)                                                                                                  \
+    P(ABORTED_DUPLICATE)                                                                                               \
     P(DUPLICATE)                                                                                                       \
     P(TXN_COMMIT)                                                                                                      \
     P(TXN_ABORT)                                                                                                       \

@@ -219,8 +219,16 @@ static enum stele_err work_resend(struct crash_world *world)
         MODEL_CHECK(&world->model, buf != NULL, "no memory");
         memcpy(buf->bytes, batch->bytes, batch->count);
         buf->count = batch->count;
+        struct stele_control marker;
+        const bool has_ended = log_model_next_marker(&world->model, mem_of(world), i, header.producer_id, &marker);
+        const bool is_aborted = has_ended && marker.type == STELE_CONTROL_ABORT;
         enum stele_err err = append(world, buf, STELE_ORIGIN_CLIENT, &outcome);
         MODEL_CHECK(&world->model, err != STELE_OK || outcome == DUPLICATE, "a batch sent again was appended again");
+        MODEL_CHECK(&world->model, err != STELE_OK || !is_aborted, "an aborted batch was taken for a duplicate");
+        if (err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER && has_ended) { /* a snapshot does not say that it committed */
+            world->reached[POINT_ABORTED_DUPLICATE] += is_aborted;
+            return STELE_OK;
+        }
         world->reached[POINT_DUPLICATE] += err == STELE_OK;
         return err;
     }
