@@ -28,6 +28,7 @@ enum {
 
 enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404, GUARD_NO_STALE_REQUEST = 2406, GUARD_NO_LATE_REQUEST = 3408 };
 enum { GUARD_DEFERS_START_ERROR = 3417, GUARD_SENDS_AFTER_STALE_CALL = 3421 };
+enum { GUARD_TIMES_EACH_SET_UP_STEP = 3453, GUARD_SET_UP_RESTARTS_ATTEMPT = 3454 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms)
@@ -285,6 +286,20 @@ static void send_waiting(struct stele_link *link)
     schedule(link);
 }
 
+/* A set-up takes up to six round trips, so a timeout that suits one would never let a distant node be reached. */
+static void finish_set_up_step(struct stele_link *link)
+{
+    const int64_t now_ms = stele_env_mono_ms(link->group->env);
+    if (link->group->client != NULL && STELE_GUARD(GUARD_TIMES_EACH_SET_UP_STEP))
+        link->set_up_ms = stele_max_i64(link->set_up_ms, now_ms + link->group->set_up_timeout_ms);
+    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
+        struct stele_call *call = STELE_CONTAINER_OF(at, struct stele_call, link);
+        if (call->attempt_ms > 0 && STELE_GUARD(GUARD_SET_UP_RESTARTS_ATTEMPT))
+            call->deadline_ms =
+                stele_max_i64(call->deadline_ms, stele_min_i64(now_ms + call->attempt_ms, call->attempt_until_ms));
+    }
+}
+
 static void hello_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_link *link = STELE_CONTAINER_OF(call, struct stele_link, hello);
@@ -304,6 +319,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
     if (hello->err == STELE_OK) {
         stele_link_scout__end(link);
         take_apis(link, hello);
+        finish_set_up_step(link);
         link->is_ready = true;
         link->rejections = link->passed_over = 0;
         link->backoff = (struct stele_backoff){0};
@@ -351,6 +367,8 @@ static void queue_first(struct stele_link *link)
 static void send_first(struct stele_link *link, struct stele_request *request, stele_call_done done)
 {
     link->hello.done = done;
+    if (!link->is_ready)
+        finish_set_up_step(link);
     enum stele_err err = encode(link->group, &link->hello, request, 0);
     if (err == STELE_OK) {
         queue_first(link);
@@ -701,8 +719,16 @@ int64_t stele_link_stall_ms(const struct stele_link *link, int64_t hold_ms)
 void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, int64_t deadline_ms)
 {
     call->deadline_ms = deadline_ms;
+    call->attempt_ms = 0;
     link->due_ms = stele_min_i64(link->due_ms, deadline_ms);
     schedule(link);
+}
+
+void stele_link_set_attempt(struct stele_link *link, struct stele_call *call, int64_t attempt_ms, int64_t until_ms)
+{
+    stele_link_set_deadline(link, call, stele_min_i64(stele_env_mono_ms(link->group->env) + attempt_ms, until_ms));
+    call->attempt_ms = attempt_ms;
+    call->attempt_until_ms = until_ms;
 }
 
 enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call, struct stele_request *request,

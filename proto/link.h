@@ -37,8 +37,9 @@ struct stele_call {
     uint64_t correlation_id;
     int64_t deadline_ms;
     int64_t send_by_ms; /* later it times out instead of being sent, however late the link is ticked; 0: no limit */
-    struct stele_buf *frame;   /* header and message; the call's */
-    struct stele_buf *records; /* or NULL; a reference of the call's */
+    int64_t attempt_ms, attempt_until_ms; /* of stele_link_set_attempt; attempt_ms 0: the deadline is fixed */
+    struct stele_buf *frame;              /* header and message; the call's */
+    struct stele_buf *records;            /* or NULL; a reference of the call's */
     bool is_sent;
     bool is_oneway; /* no answer comes (acks=0): done, without a response, once it is sent */
     /* The request timeout starts when it is sent or a connection fails, so it can wait in a long queue. Until then
@@ -101,7 +102,8 @@ struct stele_link_group {
     const char *cluster_id;
     const struct stele_credentials *credentials; /* proto/sasl_client.h; NULL: no SASL */
 
-    int64_t request_timeout_ms, set_up_timeout_ms;
+    int64_t request_timeout_ms;
+    int64_t set_up_timeout_ms; /* with `client`, for each step: TCP and TLS, each SASL request, and the hello */
     int64_t backoff_ms, backoff_max_ms; /* between two connections */
     int32_t in_flight_max;              /* requests without an answer, on one connection */
     /* After so many connections of a link were rejected (TLS_FAILED), its waiting calls fail with that error. A client
@@ -197,6 +199,9 @@ STELE_MUST_CHECK enum stele_err stele_link_renew(struct stele_link *link, struct
                                                  struct stele_request *request);
 /** Gives a queued or sent call another deadline. */
 void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, int64_t deadline_ms);
+/** Gives a queued call `attempt_ms` from now, and again from each step in the set-up of its connection, but no time
+ * beyond `until_ms`. So a short attempt leaves a silent node early, and still reaches a distant one. */
+void stele_link_set_attempt(struct stele_link *link, struct stele_call *call, int64_t attempt_ms, int64_t until_ms);
 /** Forgets a call: `done` is not called any more. A sent one closes its connection, since its answer would come. */
 void stele_link_cancel(struct stele_link *link, struct stele_call *call);
 /** Ends the connection, if there is one: calls that were sent fail with CLOSED. Discards `start_error`. */

@@ -80,8 +80,16 @@ static int64_t outlast_earlier_calls(const struct stele_link *link, const struct
     return until;
 }
 
-enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
-                                       struct stele_request *request, int64_t until)
+static void limit_attempt(struct stele_link *link, struct stele_call *call, int64_t attempt_ms, int64_t until)
+{
+    const int64_t now_ms = stele_env_mono_ms(link->group->env);
+    const int64_t first_ms = outlast_earlier_calls(link, call, stele_min_i64(now_ms + attempt_ms, until));
+    stele_link_set_attempt(link, call, first_ms - now_ms,
+                           stele_min_i64(call->deadline_ms, stele_max_i64(first_ms, until)));
+}
+
+enum stele_err stele_client__wait_briefly(struct stele_client *client, struct stele_waited *waited,
+                                          struct stele_request *request, int32_t attempt_ms, int64_t until)
 {
     struct stele_client_node *node = waited->node != NULL ? waited->node : &client->any;
     waited->client = client;
@@ -96,8 +104,7 @@ enum stele_err stele_client__wait_once(struct stele_client *client, struct stele
                       : stele_client__call(node, waited->purpose, &waited->call, request, NULL);
     if (waited->err != STELE_OK)
         return waited->err;
-    stele_client__give_up_at(node, waited->purpose, &waited->call,
-                             outlast_earlier_calls(&node->links[waited->purpose], &waited->call, until));
+    limit_attempt(&node->links[waited->purpose], &waited->call, attempt_ms, until);
     while (!waited->is_done) {
         (void)stele_client__poll(client, NULL, stele_client__now_ms(client) + 1000);
         if (!waited->is_done && stele_client__is_woken(client)) {
@@ -113,6 +120,12 @@ enum stele_err stele_client__wait_once(struct stele_client *client, struct stele
     return waited->err;
 }
 
+enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
+                                       struct stele_request *request, int64_t until)
+{
+    return stele_client__wait_briefly(client, waited, request, INT32_MAX, until);
+}
+
 /* True: another node has responded that is not cut off. Those that do not are passed over for a while, so that a
  * cluster without a quorum delays only the first call. */
 static bool ask_other_nodes(struct stele_client *client, struct stele_waited *waited, struct stele_request *request,
@@ -124,7 +137,7 @@ static bool ask_other_nodes(struct stele_client *client, struct stele_waited *wa
         if (now_ms >= until || now_ms < waited->node->silent_until_ms)
             continue;
         waited->answer = NULL;
-        waited->err = stele_client__wait_once(client, waited, request, stele_min_i64(until, now_ms + OTHER_NODE_MS));
+        waited->err = stele_client__wait_briefly(client, waited, request, OTHER_NODE_MS, until);
         if (waited->answer != NULL && !waited->is_stale) {
             if (waited->leaves_stale)
                 stele_client__prefer_node(client, waited->node);

@@ -129,7 +129,7 @@ static enum stele_err ask_node(struct search *search, struct stele_client_node *
     struct stele_request request = {.header.api = STELE_API_REPLICA_HEALTH};
     struct stele_waited waited = {.node = node, .take = take_health, .error = error, .arg = search};
     search->node_id = node_id;
-    if (stele_client__wait_once(client, &waited, &request, stele_client__now_ms(client) + ATTEMPT_MS) == STELE_OK)
+    if (stele_client__wait_briefly(client, &waited, &request, ATTEMPT_MS, stele_client__until_ms(client)) == STELE_OK)
         return stele_client__lacks_transactions(client, &waited)
                    ? stele_error_set(error, STELE_UNSUPPORTED_VERSION, STELE_NO_TRANSACTIONS_TEXT)
                    : STELE_OK;

@@ -185,8 +185,8 @@ static void check_nodes(struct stele_client *client, const struct stele_alter_se
                                                                    .altered = change->settings,
                                                                    .altered_count = change->setting_count}};
         enum stele_err err = stele_client__find_node(client, collected->nodes[i], &waited.node, &error);
-        int64_t until = stele_min_i64(stele_client__until_ms(client), stele_client__now_ms(client) + NODE_CHECK_MS);
-        if (err != STELE_OK || stele_client__wait_once(client, &waited, &request, until) != STELE_OK)
+        int64_t until = stele_client__until_ms(client);
+        if (err != STELE_OK || stele_client__wait_briefly(client, &waited, &request, NODE_CHECK_MS, until) != STELE_OK)
             collected->nodes[collected->result->unchecked_count++] = collected->nodes[i];
     }
 }

@@ -82,8 +82,8 @@ enum stele_err stele_client__require_shares(struct stele_client *client, struct 
     struct stele_waited waited = {.node = node, .take = take_nodes, .error = error, .arg = client};
     struct stele_request request = {.header.api = STELE_API_METADATA};
     const enum stele_err err = node == NULL ? stele_client__wait_for(client, &waited, &request)
-                                            : stele_client__wait_once(client, &waited, &request,
-                                                                      stele_client__now_ms(client) + FIND_ATTEMPT_MS);
+                                            : stele_client__wait_briefly(client, &waited, &request, FIND_ATTEMPT_MS,
+                                                                         stele_client__until_ms(client));
     const struct stele_client_node *reached = waited.node != NULL ? waited.node : &client->any;
     if (err == STELE_OK && reached->links[waited.purpose].is_unserved[STELE_API_INDEX_SHARE_FETCH])
         return stele_error_set(error, STELE_UNSUPPORTED_VERSION, STELE_NO_SHARES_TEXT);
@@ -131,8 +131,7 @@ static enum stele_err find_coordinator(struct stele_client *client, const struct
                                    .error = waited->error,
                                    .arg = &search};
     struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR, .body.find_coordinator = *key};
-    waited->err = stele_client__wait_once(client, &finding, &request,
-                                          stele_min_i64(until, stele_client__now_ms(client) + FIND_ATTEMPT_MS));
+    waited->err = stele_client__wait_briefly(client, &finding, &request, FIND_ATTEMPT_MS, until);
     waited->node = waited->err == STELE_OK ? search.coordinator : finding.node;
     waited->coordinator_id = search.node_id;
     return waited->err;
@@ -162,8 +161,7 @@ static enum stele_err wait_at(struct stele_client *client, const struct stele_fi
         if (err == STELE_OK && is_for_shares(request))
             waited->err = err = stele_client__require_shares(client, waited->node, waited->error);
         if (err == STELE_OK) {
-            err = stele_client__wait_once(client, waited, request,
-                                          stele_min_i64(until, stele_client__now_ms(client) + ATTEMPT_MS));
+            err = stele_client__wait_briefly(client, waited, request, ATTEMPT_MS, until);
             waited->is_repeated = waited->is_repeated || may_have_been_appended(waited, err);
         }
         if (err == STELE_OK)

@@ -44,6 +44,10 @@ STELE_MUST_CHECK enum stele_err stele_client__wait_for(struct stele_client *clie
 /** One try, given up at `until` or, of a node that was named, when it cannot be reached. */
 STELE_MUST_CHECK enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
                                                         struct stele_request *request, int64_t until);
+/** The same, and given up sooner if the request, or one step in the set-up of its connection, takes `attempt_ms`. */
+STELE_MUST_CHECK enum stele_err stele_client__wait_briefly(struct stele_client *client, struct stele_waited *waited,
+                                                           struct stele_request *request, int32_t attempt_ms,
+                                                           int64_t until);
 /** When an attempt is given up, at `until` or sooner. In a cluster, a quick read leaves a frozen node early, for
  * another node or a new leader. Its time doubles with each retry, so a slow node still gets to respond. */
 int64_t stele_client__attempt_until(const struct stele_client *client, const struct stele_request *request,

@@ -87,9 +87,9 @@ static void ask_witness(struct confirmation *confirmation)
                                     .body.describe_topic = {.topics = &confirmation->claimed->topic, .topic_count = 1}};
     struct stele_waited waited = {
         .node = node_of(client, witness->node_id), .take = take_topic, .error = &error, .arg = confirmation};
-    witness->err = waited.node != NULL
-                       ? stele_client__wait_once(client, &waited, &request, stele_client__now_ms(client) + ATTEMPT_MS)
-                       : STELE_NOT_LEADER_OR_FOLLOWER;
+    witness->err = waited.node != NULL ? stele_client__wait_briefly(client, &waited, &request, ATTEMPT_MS,
+                                                                    stele_client__until_ms(client))
+                                       : STELE_NOT_LEADER_OR_FOLLOWER;
 }
 
 /* A later response can name a witness that was silent as a member of an ISR or ELR. */

@@ -116,8 +116,7 @@ static enum stele_err ask_node(struct round *round, struct stele_client_node *no
     for (bool is_ok = true; is_ok;) {
         round->kind->set_slice(round->request, round->slice_count, round->slice);
         waited = (struct stele_waited){.node = node, .take = take_items, .error = &error, .arg = round};
-        is_ok = stele_client__wait_once(client, &waited, round->request,
-                                        stele_min_i64(until, stele_client__now_ms(client) + ATTEMPT_MS)) == STELE_OK;
+        is_ok = stele_client__wait_briefly(client, &waited, round->request, ATTEMPT_MS, until) == STELE_OK;
         if (is_ok && round->slice == round->slice_count)
             return STELE_OK;
     }

@@ -314,8 +314,8 @@ static enum stele_err add_partitions(struct stele_client *client, const char *na
         struct stele_request request = {.header.api = STELE_API_MIRROR_PROGRESS, .body.mirror_progress.name = name};
         struct stele_waited waited = {
             .node = client->is_cluster ? node : &client->any, .take = take_progress, .error = &trouble, .arg = mirrors};
-        const int64_t until = stele_min_i64(stele_client__until_ms(client), stele_client__now_ms(client) + ATTEMPT_MS);
-        if (stele_client__wait_once(client, &waited, &request, until) != STELE_OK)
+        const int64_t until = stele_client__until_ms(client);
+        if (stele_client__wait_briefly(client, &waited, &request, ATTEMPT_MS, until) != STELE_OK)
             (void)stele_client__explain(client, &waited);
         explain_rows(mirrors, node->node_id, waited.err == STELE_OK ? NULL : trouble.text);
     }

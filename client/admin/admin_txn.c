@@ -199,8 +199,8 @@ static bool has_no_ids(struct stele_client *client)
     bool is_absent = false;
     struct stele_waited waited = {.take = take_absence, .error = &error, .arg = &is_absent};
     struct listing listing = {.object = NULL};
-    const int64_t until = stele_min_i64(stele_client__until_ms(client), stele_client__now_ms(client) + ATTEMPT_MS);
-    if (stele_client__wait_once(client, &waited, &request, until) != STELE_OK || !is_absent ||
+    const int64_t until = stele_client__until_ms(client);
+    if (stele_client__wait_briefly(client, &waited, &request, ATTEMPT_MS, until) != STELE_OK || !is_absent ||
         stele_client__list_producers(client, NULL, 0, &listing).code != 0)
         return false;
     stele_answer_free(listing.object);

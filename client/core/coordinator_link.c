@@ -186,7 +186,10 @@ static enum stele_err send_request(struct coordinator_link *coordinator, struct 
 {
     *call = (struct stele_call){.done = done};
     stele_list_init(&call->link);
-    return stele_link_call(&coordinator->link, call, request, NULL);
+    const enum stele_err err = stele_link_call(&coordinator->link, call, request, NULL);
+    if (err == STELE_OK)
+        stele_link_set_attempt(&coordinator->link, call, coordinator->group.request_timeout_ms, INT64_MAX);
+    return err;
 }
 
 bool stele_coordinator__poke(struct coordinator_link *coordinator)
@@ -336,7 +339,7 @@ static void tick_lookout(struct coordinator_link *coordinator, int64_t now_ms)
     coordinator->lookout_ms = now_ms + LOOKOUT_INTERVAL_MS;
     coordinator->lookout_call = (struct stele_call){.done = lookout_done};
     if (stele_link_call(lookout, &coordinator->lookout_call, &request, NULL) == STELE_OK)
-        stele_link_set_deadline(lookout, &coordinator->lookout_call, now_ms + LOOKOUT_TIMEOUT_MS + now_ms - from_ms);
+        stele_link_set_attempt(lookout, &coordinator->lookout_call, LOOKOUT_TIMEOUT_MS + now_ms - from_ms, INT64_MAX);
 }
 
 static int64_t lookout_deadline(const struct coordinator_link *coordinator)

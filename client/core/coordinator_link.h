@@ -36,7 +36,7 @@ struct coordinator_link {
     struct stele_error trouble; /* the last failure since a request was served; err OK: none */
 };
 
-/** `group_id` is borrowed. `patience_ms` limits connecting and each FindCoordinator request. */
+/** `group_id` is borrowed. `patience_ms` limits each step of connecting, and each FindCoordinator request. */
 void stele_coordinator__init(struct coordinator_link *coordinator, const struct stele_client *client,
                              struct stele_env *env, struct stele_net *net, const char *group_id, int64_t patience_ms);
 /** Fails the owner's calls with CLOSED. */

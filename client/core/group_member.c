@@ -254,7 +254,7 @@ static void send_heartbeat(struct group_member *member, int64_t now_ms)
         return;
     }
     int32_t wait_ms = request.body.group_heartbeat.max_wait_ms;
-    stele_link_set_deadline(&member->coordinator.link, &member->call, now_ms + wait_ms + member->patience_ms);
+    stele_link_set_attempt(&member->coordinator.link, &member->call, wait_ms + member->patience_ms, INT64_MAX);
     member->is_calling = member->may_be_known = true;
     member->is_held = wait_ms > 0;
     member->coordinator.hold_ms = wait_ms;

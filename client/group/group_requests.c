@@ -256,8 +256,7 @@ static bool try_to_send(struct group_request *request, int64_t now_ms)
         fail(request, err, "");
         return true;
     }
-    stele_link_set_deadline(&coordinator->link, &request->call,
-                            stele_min_i64(request->deadline_ms, now_ms + ATTEMPT_MS));
+    stele_link_set_attempt(&coordinator->link, &request->call, ATTEMPT_MS, request->deadline_ms);
     consumer->in_flight++;
     return true;
 }

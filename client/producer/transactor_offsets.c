@@ -147,7 +147,7 @@ static void send_first(struct stele_transactor *transactor, int64_t now_ms)
     transactor->has_sent = true;
     sender->is_calling = err == STELE_OK;
     if (err == STELE_OK)
-        stele_link_set_deadline(&coordinator->link, &sender->call, now_ms + ATTEMPT_MS);
+        stele_link_set_attempt(&coordinator->link, &sender->call, ATTEMPT_MS, INT64_MAX);
     else
         fail(transactor, err, "");
 }

@@ -262,7 +262,7 @@ static bool wants_to_send(const struct stele_transactor *transactor)
     return !transactor->is_calling && (transactor->step == TXN_STEP_END || transactor->step == TXN_STEP_INIT);
 }
 
-static void send_request(struct stele_transactor *transactor, int64_t now_ms)
+static void send_request(struct stele_transactor *transactor)
 {
     struct coordinator_link *coordinator = &transactor->coordinator;
     const bool is_end = transactor->step == TXN_STEP_END, is_commit = is_end && transactor->call == CALL_COMMIT;
@@ -289,9 +289,8 @@ static void send_request(struct stele_transactor *transactor, int64_t now_ms)
         return;
     }
     transactor->is_calling = true;
-    stele_link_set_deadline(&coordinator->link, &transactor->request,
-                            now_ms + hold_ms +
-                                ((int64_t)ATTEMPT_MS << stele_min_i64(transactor->timeouts, ATTEMPT_DOUBLINGS_MAX)));
+    const int64_t attempt_ms = (int64_t)ATTEMPT_MS << stele_min_i64(transactor->timeouts, ATTEMPT_DOUBLINGS_MAX);
+    stele_link_set_attempt(&coordinator->link, &transactor->request, hold_ms + attempt_ms, INT64_MAX);
 }
 
 static bool has_stall(struct stele_transactor *transactor, int64_t now_ms)
@@ -328,7 +327,7 @@ void stele_transactor__tick(struct stele_client_part *part, int64_t now_ms)
         (void)refuse(transactor, coordinator->trouble.err, coordinator->trouble.text);
     coordinator->is_refused = false;
     if (wants_to_send(transactor) && stele_coordinator__is_ready(coordinator, now_ms))
-        send_request(transactor, now_ms);
+        send_request(transactor);
     stele_coordinator__tell_queued(coordinator, transactor->client);
 }
 

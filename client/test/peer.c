@@ -22,6 +22,7 @@ struct stele_conn {
     bool is_opening, is_refused, is_closed, is_ending;
     struct pipe in, out; /* as the peer sees it */
     size_t sent_bytes;
+    int64_t delayed_until_ms; /* nothing happens on it before */
     /* a fetch that waits */
     bool is_parked;
     struct stele_request parked;
@@ -166,6 +167,7 @@ static enum stele_err peer_connect(struct stele_net *net, const char *address, c
     size_t used = strlen(peer->addresses);
     (void)snprintf(peer->addresses + used, sizeof(peer->addresses) - used, "%s ", address);
     *conn = (struct stele_conn){.peer = peer, .handler = handler, .arg = arg, .is_opening = true};
+    conn->delayed_until_ms = now_ms(peer) + peer->round_trip_ms;
     peer->connects++;
     conn->node = node_at(peer, address);
     bool is_there = peer->node_count == 0 ? strcmp(address, peer->address) == 0 : conn->node != NULL;
@@ -182,6 +184,8 @@ static enum stele_err peer_send(struct stele_conn *conn, const struct stele_piec
 {
     assert_false(conn->is_closed);
     assert_false(conn->is_opening);
+    if (conn->in.count == 0)
+        conn->delayed_until_ms = now_ms(conn->peer) + conn->peer->round_trip_ms;
     for (int i = 0; i < count; i++) {
         assert_non_null(pieces[i].buf);
         pipe_put(conn->peer, &conn->in, pieces[i].at, pieces[i].bytes);
@@ -878,6 +882,8 @@ static bool step_conn(struct stele_conn *conn)
         conn_free(conn);
         return true;
     }
+    if (now_ms(peer) < conn->delayed_until_ms)
+        return false;
     if (conn->is_opening && conn->node != NULL && conn->node->rejects_from > 0) {
         conn->is_closed = conn->peer->connects >= conn->node->rejects_from;
         if (conn->is_closed)
@@ -934,7 +940,9 @@ static void peer_wait(struct stele_client_driver *driver, int64_t until_ms)
     int64_t wake_ms = until_ms;
     for (struct stele_list *at = peer->conns.next; at != &peer->conns; at = at->next) {
         const struct stele_conn *conn = STELE_CONTAINER_OF(at, struct stele_conn, link);
-        if (conn->is_parked && !is_frozen(conn))
+        if (now_ms(peer) < conn->delayed_until_ms)
+            wake_ms = stele_min_i64(wake_ms, conn->delayed_until_ms);
+        else if (conn->is_parked && !is_frozen(conn))
             wake_ms = stele_min_i64(wake_ms, conn->parked_until_ms);
     }
     if (wake_ms > now_ms(peer))

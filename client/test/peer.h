@@ -88,6 +88,7 @@ struct peer {
     /* the script */
     bool is_encrypted;             /* what its net says of every connection */
     size_t chunk_max;              /* bytes that arrive at once, 1 to this many */
+    int round_trip_ms;             /* for a connection to open, and for each request */
     int refusals;                  /* connections to refuse */
     int drops_before, drops_after; /* produces to lose, and answers to produces to lose, with the connection */
     int garbage;                   /* answers to replace by noise */

@@ -135,6 +135,14 @@ static struct stele_result check_list(struct stele_client *client)
     return result;
 }
 
+/* The set-up of a connection leaves less than a round trip of an attempt's 2 s. */
+static void test_distant_nodes_are_listed(void **state)
+{
+    struct peer_group *group = begin(state);
+    group->peer.round_trip_ms = 800;
+    assert_int_equal(check_list(group->client).code, 0);
+}
+
 static void test_a_list_in_slices_is_whole(void **state)
 {
     struct peer_group *group = begin(state);
@@ -316,6 +324,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(test_the_list_is_complete_or_an_error),
+        GROUP_TEST(test_distant_nodes_are_listed),
         GROUP_TEST(test_a_list_in_slices_is_whole),
         GROUP_TEST(test_deletion_with_a_lost_response),
         GROUP_TEST(test_errors),

@@ -285,6 +285,23 @@ static void test_no_records_while_out_of_contact(void **state)
     group_expect_record(group, 0, 0);
 }
 
+/* One round trip is within the member's patience of 2 s, and the two that set up a connection are not. */
+static void test_a_distant_coordinator_is_reached(void **state)
+{
+    struct peer_group *group = *state;
+    struct stele_record_view record;
+    peer_cluster(&group->peer, 3);
+    group->peer.round_trip_ms = 1200;
+    group->coordinator_id = 3;
+    group->assignment = 0x1;
+    group_append(group, 0, 1);
+    group_open(group, MANUAL);
+    assert_int_equal(stele_group_consumer_subscribe(group->consumer, topics).code, 0);
+    assert_int_equal(stele_group_consumer_next(group->consumer, 60000, &record, NULL).code, 0);
+    assert_int_equal(stele_group_consumer_commit(group->consumer, NULL, 0).code, 0);
+    group_expect(group, "join; owns 0; assigned 0@-1; commit 0@1; ");
+}
+
 static void test_a_static_member_reads_on_without_its_connection(void **state)
 {
     struct peer_group *group = *state;
@@ -484,6 +501,7 @@ int main(void)
         GROUP_TEST(test_pause_survives_a_seek),
         GROUP_TEST(test_max_poll_interval),
         GROUP_TEST(test_no_records_while_out_of_contact),
+        GROUP_TEST(test_a_distant_coordinator_is_reached),
         GROUP_TEST(test_a_static_member_reads_on_without_its_connection),
         GROUP_TEST(test_reconnects_at_once),
         GROUP_TEST(test_a_topic_without_a_name_is_requested_again),

@@ -734,6 +734,16 @@ static void test_offsets_of_any_group(void **state)
     expect_log("outsider b 0@3; abort 1; outsider b 0@4; outsider b 0@4; ");
 }
 
+static void test_distant_coordinators_are_reached(void **state)
+{
+    (void)state;
+    world.peer->round_trip_ms = 1200;
+    start();
+    DONE(send_offset("a", 1));
+    DONE(commit());
+    expect_log("outsider a 0@1; commit 0; ");
+}
+
 static void commit_on_revocation(struct peer_group *group, const struct stele_rebalance *event)
 {
     if (event->kind != STELE_REBALANCE_REVOKED)
@@ -1037,6 +1047,7 @@ int main(void)
         TEST(test_a_refused_abort_does_not_hide_an_earlier_commit),
         TEST(test_refusals),
         TEST(test_offsets_of_any_group),
+        TEST(test_distant_coordinators_are_reached),
         TEST(test_offsets_of_a_member),
         TEST(test_a_rewind_waits_for_stable_offsets),
         TEST(test_an_unstable_offset_holds_up_only_its_partition),
