@@ -69,7 +69,7 @@ class Greedy:
     def __enter__(self) -> "Greedy":
         self._cluster.create_topic(self.topic, PARTITIONS)
         self._topics.append(self.topic)
-        self.limit = max(int(node.metric("stele_process_resident_bytes")) for node in self._cluster.nodes) + LIMIT_ROOM
+        self.limit = max(int(node.metric("stele_process_resident_bytes")) for node in self._cluster.members) + LIMIT_ROOM
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -80,7 +80,7 @@ class Greedy:
         wait_for("the deletion of the greedy topics and groups", self._delete_all)
 
     def _set_budget(self, kind: str) -> None:
-        nodes = self._cluster.nodes
+        nodes = self._cluster.members
         budget = self.budgets[kind] = max(used_bytes(node, kind) for node in nodes) + ROOM[kind]
         settings = [f"memory.limit={self.limit}", f"memory.budget.{kind}={budget}"]
         self._cluster.stele("config", "set", "--cluster", *settings)
@@ -96,7 +96,7 @@ class Greedy:
         """
 
         def count() -> int:
-            return sum(actions(node, kind) for node in self._cluster.nodes)
+            return sum(actions(node, kind) for node in self._cluster.members)
 
         self._set_budget(kind)
         before = count()
@@ -109,7 +109,7 @@ class Greedy:
 
     def check_nodes(self) -> None:
         """Raises Failure unless every node is ready, within memory.limit, and below twice each budget."""
-        for node in self._cluster.nodes:
+        for node in self._cluster.members:
             if (status := node.get("/readyz"))[0] != 200:
                 raise Failure(f"{node} is not ready beside greedy clients: {status[1]}")
             if (resident := node.metric("stele_process_resident_bytes")) > self.limit:
