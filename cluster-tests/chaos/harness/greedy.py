@@ -69,7 +69,8 @@ class Greedy:
     def __enter__(self) -> "Greedy":
         self._cluster.create_topic(self.topic, PARTITIONS)
         self._topics.append(self.topic)
-        self.limit = max(int(node.metric("stele_process_resident_bytes")) for node in self._cluster.members) + LIMIT_ROOM
+        resident = max(int(node.metric("stele_process_resident_bytes")) for node in self._cluster.members)
+        self.limit = resident + LIMIT_ROOM
         return self
 
     def __exit__(self, *_: object) -> None:
