@@ -535,15 +535,15 @@ static bool read_batch(const struct log_model *model, struct stele_mem *mem, con
     return true;
 }
 
-bool log_model_next_marker(const struct log_model *model, struct stele_mem *mem, int at, int64_t producer_id,
-                           struct stele_control *out_control)
+const struct model_batch *log_model_next_marker(const struct log_model *model, struct stele_mem *mem, int at,
+                                                int64_t producer_id, struct stele_control *out_control)
 {
     struct stele_batch_header header;
     for (int i = at + 1; i < model->count; i++) {
         if (read_batch(model, mem, &model->batches[i], &header, out_control) && header.producer_id == producer_id)
-            return true;
+            return &model->batches[i];
     }
-    return false;
+    return NULL;
 }
 
 static void replay_batch(const struct log_model *model, struct replay *replay, struct stele_mem *mem,

@@ -91,8 +91,8 @@ void log_model_reject(struct log_model *model, int64_t first, int64_t last);
 void log_model_see(struct log_model *model, int64_t first, int64_t end);
 /** The indexes of this segment rotted. */
 void log_model_mark_index(struct log_model *model, int64_t base_offset);
-/** The producer's first marker after the batch with index `at`. False: there is none. */
-bool log_model_next_marker(const struct log_model *model, struct stele_mem *mem, int at, int64_t producer_id,
-                           struct stele_control *out_control);
+/** The producer's first marker after the batch with index `at`. NULL: there is none. */
+const struct model_batch *log_model_next_marker(const struct log_model *model, struct stele_mem *mem, int at,
+                                                int64_t producer_id, struct stele_control *out_control);
 
 #endif

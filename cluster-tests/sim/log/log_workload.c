@@ -220,8 +220,11 @@ static enum stele_err work_resend(struct crash_world *world)
         memcpy(buf->bytes, batch->bytes, batch->count);
         buf->count = batch->count;
         struct stele_control marker;
-        const bool has_ended = log_model_next_marker(&world->model, mem_of(world), i, header.producer_id, &marker);
-        const bool is_aborted = has_ended && marker.type == STELE_CONTROL_ABORT;
+        const struct model_batch *end =
+            log_model_next_marker(&world->model, mem_of(world), i, header.producer_id, &marker);
+        const bool has_ended = end != NULL;
+        /* Recovery cannot read a corrupt marker, nor always one behind corruption. */
+        const bool is_aborted = has_ended && marker.type == STELE_CONTROL_ABORT && !end->is_rotten && !end->is_shadowed;
         enum stele_err err = append(world, buf, STELE_ORIGIN_CLIENT, &outcome);
         MODEL_CHECK(&world->model, err != STELE_OK || outcome == DUPLICATE, "a batch sent again was appended again");
         MODEL_CHECK(&world->model, err != STELE_OK || !is_aborted, "an aborted batch was taken for a duplicate");
