@@ -328,6 +328,29 @@ static void test_a_delayed_end_closes_its_connection(void **state)
     assert_ok(end(rig, producer, V1, COMMIT));
 }
 
+static void test_delayed_requests_do_not_replace_the_last_outcome(void **state)
+{
+    struct txn_rig *rig = *state;
+    struct txn_producer producer = rig_start(rig, "t");
+    rig->step.connection_order = 3;
+    begin(rig, producer, V1);
+    assert_ok(end(rig, producer, V1, COMMIT)); /* the response is lost */
+    rig_settle(rig);
+    rig->step.connection_order = 1;
+    begin(rig, producer, V1);
+    rig->step.connection_order = 2;
+    assert_err(end(rig, producer, V1, ABORT), COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(rig->step.next, STELE_TXN_CLOSE);
+    rig->step.connection_order = 4;
+    assert_ok(end(rig, producer, V1, COMMIT));
+    rig_settle(rig);
+
+    rig->step.connection_order = 1;
+    producer = rig_start(rig, "t"); /* its successor has been connected for longer */
+    begin(rig, producer, V1);
+    assert_ok(end(rig, producer, V1, COMMIT));
+}
+
 static void test_flink_commits_after_a_restart(void **state)
 {
     struct txn_rig *rig = *state;
@@ -807,6 +830,7 @@ int main(void)
         TEST(test_end_waits_until_visible),
         TEST(test_init_aborts_waits_and_answers_once),
         TEST(test_a_delayed_end_closes_its_connection),
+        TEST(test_delayed_requests_do_not_replace_the_last_outcome),
         TEST(test_flink_commits_after_a_restart),
         TEST(test_a_commit_uses_up_the_epochs),
         TEST(test_an_abort_of_the_coordinator_uses_up_the_epochs),

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { GUARD_REPEATED_ADD_IS_CONFIRMED = 3445 };
+enum { GUARD_REPEATED_ADD_IS_CONFIRMED = 3445, GUARD_CONNECTION_ORDER_OUTLASTS_TXN = 3455 };
 
 /** The id, if the producer may write to its transaction now. A verification does not wait for the markers, after which
  * it could succeed for the next transaction. */
@@ -208,8 +208,10 @@ static void add(struct stele_transactions *txns, const struct stele_add_partitio
      * The end of a disk's reserve is kept for ending transactions, which a refusal here would prevent. */
     txns->is_repeat =
         count == 0 && id->open != NULL && !txns->step->is_reserve_short && STELE_GUARD(GUARD_REPEATED_ADD_IS_CONFIRMED);
+    if (id->open == NULL && !STELE_GUARD(GUARD_CONNECTION_ORDER_OUTLASTS_TXN))
+        id->connection_order = 0;
     if (extend(txns, id, added, count, false))
-        id->open->connection_order = stele_max_i64(id->open->connection_order, txns->step->connection_order);
+        id->connection_order = stele_max_i64(id->connection_order, txns->step->connection_order);
 }
 
 enum stele_err stele_transactions_add(struct stele_transactions *txns, struct stele_txn_step *step,

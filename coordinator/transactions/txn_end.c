@@ -23,13 +23,13 @@ static bool repeat(struct stele_transactions *txns, const struct txn_id *id, boo
 }
 
 /** The first protocol does not name the transaction, so only the request's connection can tell that it is delayed. */
-static enum stele_txn_next judge_connection(const struct stele_txn_step *step, const struct txn_open *open)
+static enum stele_txn_next judge_connection(const struct stele_txn_step *step, const struct txn_id *id)
 {
     if (step->connection_order <= 0)
         return STELE_TXN_RESPOND;
-    if (step->connection_order < open->connection_order && STELE_GUARD(213))
+    if (step->connection_order < id->connection_order && STELE_GUARD(213))
         return STELE_TXN_CLOSE;
-    return step->connection_order < open->load_order && !step->is_connection_alive && STELE_GUARD(448)
+    return step->connection_order < id->open->load_order && !step->is_connection_alive && STELE_GUARD(448)
                ? STELE_TXN_WATCH_CONNECTION
                : STELE_TXN_RESPOND;
 }
@@ -38,7 +38,7 @@ static bool end_v1(struct stele_transactions *txns, struct txn_id *id, bool is_c
 {
     if (id->state != STELE_TXN_ONGOING)
         return repeat(txns, id, is_commit);
-    txns->step->next = judge_connection(txns->step, id->open);
+    txns->step->next = judge_connection(txns->step, id);
     if (txns->step->next != STELE_TXN_RESPOND) {
         stele_error_set(&txns->error, STELE_COORDINATOR_NOT_AVAILABLE,
                         "this connection is older than the transaction, so the request may be meant for an earlier "

@@ -97,6 +97,7 @@ static struct txn_id *init(struct stele_transactions *txns, const struct stele_i
     id->flags = 0;
     id->is_v2 = false;
     id->start_ms = -1;
+    id->connection_order = 0; /* the new producer may have connected before the old one */
     id->timeout_ms = request->transaction_timeout_ms;
     stele_txn__store(txns, id);
     return id;

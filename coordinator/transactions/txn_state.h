@@ -28,9 +28,8 @@ struct txn_open {
     struct stele_txn_member *partitions; /* sorted; one block with the names of their topics */
     size_t partition_count, partition_bytes;
     int64_t topics_version;
-    int64_t opened_ms;        /* monotonic */
-    int64_t connection_order; /* the highest of its explicit adds at this coordinator */
-    int64_t load_order;       /* the connection order at which it was loaded; 0: it began here */
+    int64_t opened_ms;  /* monotonic */
+    int64_t load_order; /* the connection order at which it was loaded; 0: it began here */
     struct stele_timer timer;
     struct stele_list link;             /* in `timed_out` or `undelivered`, or in neither */
     struct stele_txn_decision decision; /* in Prepare */
@@ -47,6 +46,9 @@ struct txn_id {
     int64_t producer_id, previous_producer_id;
     int64_t update_ms, start_ms; /* Unix time */
     int64_t end_offset;          /* after its last record that a response may depend on */
+    /* The highest of the producer's explicit adds at this coordinator. It outlasts a transaction, because a delayed add
+     * can open another one, which a delayed EndTxn must not end. */
+    int64_t connection_order;
     uint32_t hash;
     int32_t timeout_ms;
     int32_t producer_leader_epoch; /* in which `producer_id` was given out */
