@@ -294,9 +294,11 @@ static void finish_set_up_step(struct stele_link *link)
         link->set_up_ms = stele_max_i64(link->set_up_ms, now_ms + link->group->set_up_timeout_ms);
     for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
         struct stele_call *call = STELE_CONTAINER_OF(at, struct stele_call, link);
-        if (call->attempt_ms > 0 && STELE_GUARD(GUARD_SET_UP_RESTARTS_ATTEMPT))
-            call->deadline_ms =
-                stele_max_i64(call->deadline_ms, stele_min_i64(now_ms + call->attempt_ms, call->attempt_until_ms));
+        const int64_t delay_ms = stele_min_i64(now_ms + call->attempt_ms - call->deadline_ms, call->spare_ms);
+        if (delay_ms > 0 && STELE_GUARD(GUARD_SET_UP_RESTARTS_ATTEMPT)) {
+            call->deadline_ms += delay_ms;
+            call->spare_ms -= (int32_t)delay_ms;
+        }
     }
 }
 
@@ -719,7 +721,7 @@ int64_t stele_link_stall_ms(const struct stele_link *link, int64_t hold_ms)
 void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, int64_t deadline_ms)
 {
     call->deadline_ms = deadline_ms;
-    call->attempt_ms = 0;
+    call->attempt_ms = call->spare_ms = 0;
     link->due_ms = stele_min_i64(link->due_ms, deadline_ms);
     schedule(link);
 }
@@ -727,8 +729,8 @@ void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, i
 void stele_link_set_attempt(struct stele_link *link, struct stele_call *call, int64_t attempt_ms, int64_t until_ms)
 {
     stele_link_set_deadline(link, call, stele_min_i64(stele_env_mono_ms(link->group->env) + attempt_ms, until_ms));
-    call->attempt_ms = attempt_ms;
-    call->attempt_until_ms = until_ms;
+    call->attempt_ms = (int32_t)stele_min_i64(attempt_ms, INT32_MAX);
+    call->spare_ms = (int32_t)stele_min_i64(until_ms - call->deadline_ms, INT32_MAX);
 }
 
 enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call, struct stele_request *request,

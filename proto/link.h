@@ -34,18 +34,19 @@ typedef void (*stele_call_done)(struct stele_call *call, enum stele_err err, con
 struct stele_call {
     struct stele_list link;
     enum stele_api api;
+    int32_t attempt_ms; /* of stele_link_set_attempt */
     uint64_t correlation_id;
     int64_t deadline_ms;
     int64_t send_by_ms; /* later it times out instead of being sent, however late the link is ticked; 0: no limit */
-    int64_t attempt_ms, attempt_until_ms; /* of stele_link_set_attempt; attempt_ms 0: the deadline is fixed */
-    struct stele_buf *frame;              /* header and message; the call's */
-    struct stele_buf *records;            /* or NULL; a reference of the call's */
+    struct stele_buf *frame;   /* header and message; the call's */
+    struct stele_buf *records; /* or NULL; a reference of the call's */
     bool is_sent;
     bool is_oneway; /* no answer comes (acks=0): done, without a response, once it is sent */
     /* The request timeout starts when it is sent or a connection fails, so it can wait in a long queue. Until then
      * only the deadline of stele_link_set_deadline applies. */
     bool may_queue;
     bool may_trickle; /* the request timeout starts again whenever a part of its response arrives */
+    int32_t spare_ms; /* by how much the steps of a set-up may still postpone the deadline */
     stele_call_done done;
     /* For a fetch that gets several responses, or is renewed: takes each but the last, with OK, and the request timeout
      * starts again. The last one is to the latest request and lacks has_more. NULL: there is one response. */
