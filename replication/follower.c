@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "replication/guard.h"
 
-enum { GUARD_REJECTS_RAISED_EPOCH = 3423, GUARD_REFETCHES_COMPACTED_COPY = 3442 };
+enum { GUARD_REJECTS_RAISED_EPOCH = 3423, GUARD_REFETCHES_COMPACTED_COPY = 3442, GUARD_DOUBTS_RECOVERED_EPOCH = 3456 };
 
 void stele_follower_init(struct stele_follower *follower, int32_t node_id,
                          const struct stele_follower_settings *settings)
@@ -365,6 +365,15 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
     }
 }
 
+/* Above the high watermark, recovery may have taken the last batch's epoch from a corrupt header. That looks like a
+ * divergence of one batch, which the leader can replace. */
+static bool may_have_corrupt_epoch(const struct stele_follower *follower, const struct stele_follower_event *event,
+                                   int64_t offset)
+{
+    return event->is_one_batch_apart && offset >= event->log.high_watermark && event->answer.high_watermark > offset &&
+           !follower->is_relied_on && !follower->has_appended && STELE_GUARD(GUARD_DOUBTS_RECOVERED_EPOCH);
+}
+
 /* Invariant 7. */
 static void keep_committed(struct stele_follower *follower, const struct stele_follower_event *event,
                            struct stele_follower_update *update)
@@ -372,6 +381,10 @@ static void keep_committed(struct stele_follower *follower, const struct stele_f
     const bool is_unclean = follows_unclean_election(follower, &event->log);
     const int64_t offset = update->has_cut ? update->cut_offset : update->restart_offset;
     if (!update->lost_committed || is_unclean || !STELE_GUARD(32)) {
+        return;
+    }
+    if (may_have_corrupt_epoch(follower, event, offset)) {
+        update->lost_committed = false;
         return;
     }
     *update = (struct stele_follower_update){.append_end_offset = STELE_OFFSET_NONE,
@@ -484,6 +497,7 @@ void stele_follower_step(struct stele_follower *follower, const struct stele_fol
         synced(follower, event, update);
         break;
     }
+    update->committed_end_offset = committed_end(&event->log);
     update->deadline_ms = follower->state == STELE_FOLLOWER_FETCHING ? follower->delayed_until_ms : INT64_MAX;
     stele_follower_check(follower);
 }

@@ -17,6 +17,7 @@
  * leader's start: what it holds below may never have been committed.
  *  6. Metadata alone names the leader. A leader epoch never falls.
  *  7. Committed records are truncated only if the metadata records an unclean election since they were committed.
+ * The exception is a recovered last batch above the high watermark, in whose place the leader has committed records.
  *  8. Those of replication/compaction.h.
  *  9. A fetch reports a log start offset only once it is on disk, because the leader acknowledges deletions by it.
  *
@@ -137,10 +138,11 @@ struct stele_follower_event {
     struct stele_log_view log;
     const struct stele_partition_state *state; /* FOLLOW; its leader is not this node */
     struct stele_follower_ticket ticket;       /* ANSWER, LOST */
-    struct stele_fetch_answer answer;          /* ANSWER, as the next two */
+    struct stele_fetch_answer answer;          /* ANSWER, as the next three */
     struct stele_epoch_end own_end;            /* of answer.diverging.epoch, by this log's epoch index */
     struct stele_fetched_records records;
-    bool is_read_from; /* READERS */
+    bool is_one_batch_apart; /* the log has at most one batch from the lower end of answer.diverging and own_end */
+    bool is_read_from;       /* READERS */
     struct stele_follower_settings settings;
 };
 
@@ -166,7 +168,8 @@ struct stele_follower_update {
     bool reports_leader;    /* with it: the leader has committed nothing in their place, so ask for another election */
     bool has_corrupt_epoch; /* the leader contradicts the log's last epoch: its batches are corrupt; no CRC covers it */
     bool stops;             /* it does not fetch any more */
-    int64_t deadline_ms;    /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
+    int64_t committed_end_offset; /* of the log before this update; compaction can put it above the high watermark */
+    int64_t deadline_ms; /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
 };
 
 /** Without a leader. */

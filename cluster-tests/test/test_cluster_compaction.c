@@ -6,6 +6,7 @@
 #include "node/test/keyed_log.h"
 #include "storage/log/log_compaction.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -567,6 +568,38 @@ static void test_corrupt_base_offset_is_not_copied_as_a_gap(void **unused)
     }
 }
 
+/* The manifest does not know the batch yet, and the leader has no records of the epoch that recovery adopts. */
+static void test_corrupt_epoch_of_a_filling_replica_is_replaced(void **unused)
+{
+    enum { EPOCH_LOW_BYTE = 15 };
+    uint8_t bytes[2048];
+    char path[256];
+    size_t pos = 0;
+    (void)unused;
+    set_up(3);
+    write_history();
+    take_out(others[0]);
+    sim_server_start(server(others[0]));
+    cluster_nodes_until(&cluster, is_whole, "the old leader is back");
+    elect(STELE_ELECTION_PREFERRED, others[0]);
+    take_out(others[1]);
+    sim_server_wipe(server(others[1]));
+    sim_server_start(server(others[1]));
+    run_until_half_filled(others[1]);
+    const struct stele_log *log = replica(others[1])->log;
+    const struct stele_segment *segment = stele_log_segment(log, stele_log_segment_count(log) - 1);
+    (void)snprintf(path, sizeof(path), "%s", stele_cached_file_path(segment->file));
+    kill_node(others[1], SIM_DEATH_KILL);
+    const size_t count = sim_disk_peek(server(others[1])->disk, path, bytes, sizeof(bytes), 0);
+    while (pos + (size_t)stele_batch_size(bytes + pos) < count)
+        pos += (size_t)stele_batch_size(bytes + pos);
+    assert_true(bytes[pos + EPOCH_LOW_BYTE] == 0 && partition()->leader_epoch >= 2);
+    assert_ok(sim_disk_flip(server(others[1])->disk, path, (int64_t)pos + EPOCH_LOW_BYTE, 1));
+    sim_server_start(server(others[1]));
+    expect_compacted();
+    end();
+}
+
 static void set_threads(int32_t node_id, const char *count)
 {
     const char subject[] = {(char)('0' + node_id), 0};
@@ -617,6 +650,7 @@ int main(void)
         cmocka_unit_test(test_consumer_reaches_the_end_of_a_log_that_ends_in_a_gap),
         cmocka_unit_test(test_filling_replica_frees_its_full_disk),
         cmocka_unit_test(test_corrupt_base_offset_is_not_copied_as_a_gap),
+        cmocka_unit_test(test_corrupt_epoch_of_a_filling_replica_is_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

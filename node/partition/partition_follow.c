@@ -381,7 +381,7 @@ static void report_kept(struct stele_partition *partition, const struct stele_fo
                     update->reports_leader ? "asking the controller for another election"
                                            : "the leader has committed other records there; move this replica's "
                                              "directory away to keep a copy and rejoin the ISR",
-                    update->cut_offset, stele_log_high_watermark(partition->log) - 1, replica->leader_id);
+                    update->cut_offset, update->committed_end_offset - 1, replica->leader_id);
     replica->kept_epoch = replica->leader_epoch;
     if (update->reports_leader)
         stele_replica_report_send(partition, STELE_REPORT_LEADER_INCOMPLETE);
@@ -404,7 +404,7 @@ static bool carry_out(struct stele_partition *partition, const struct stele_foll
     struct stele_log *log = partition->log;
     if (update->lost_committed)
         stele_trace(partition->shard->env, STELE_TRACE_REPLICA_LOST, partition->name, NULL, update->cut_offset,
-                    stele_log_high_watermark(log), 0);
+                    update->committed_end_offset, 0);
     if (update->lost_committed)
         stele_integrity_report_truncation(
             partition, stele_max_i64(update->cut_offset, update->has_restart ? update->restart_offset : 0));
@@ -554,6 +554,9 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
     if (answer->answer.err != STELE_OK)
         STELE_METRIC_ADD(partition->shard->env->metrics, replica_fetch_errors, 1);
     event.own_end = stele_replica__epoch_end(partition, answer->answer.diverging.epoch);
+    if (stele_epoch_end_is_known(&answer->answer.diverging) && stele_epoch_end_is_known(&event.own_end))
+        event.is_one_batch_apart = stele_log_ends_within_one_batch(
+            partition->log, stele_min_i64(answer->answer.diverging.end_offset, event.own_end.end_offset));
     event.records = stele_fetched_records_begin(ticket);
     event.records.gaps_below = answer->answer.marks.gaps_below;
     replica->is_agreed = replica->is_agreed || agrees(partition, ticket, &answer->answer);

@@ -263,6 +263,31 @@ static void test_cleaned_records_count_as_committed(void **state)
     assert_true(update.keeps_committed && !update.has_cut && !update.has_restart);
 }
 
+static void test_a_recovered_last_batch_of_another_epoch_is_refetched(void **state)
+{
+    enum { RECOVERED, TWO_BATCHES, BELOW_HIGH_WATERMARK, LEADER_LACKS_IT, IN_ELR, APPENDED, CASES };
+    (void)state;
+    for (int kind = 0; kind < CASES; kind++) {
+        struct following it = follower_with(50, 100, 100);
+        it.log.high_watermark = kind == BELOW_HIGH_WATERMARK ? 50 : 49;
+        it.state.elr = (struct stele_node_set){.count = kind == IN_ELR, .ids = {C}};
+        follow(&it);
+        if (kind == APPENDED)
+            it.log.end_offset = receive(&it, 50, 100, 100).append_end_offset;
+        struct stele_follower_event event = response(&it, 100, 100);
+        event.answer.diverging = (struct stele_epoch_end){2, 80};
+        event.answer.high_watermark = kind == LEADER_LACKS_IT ? 49 : LEADER_END;
+        event.own_end = (struct stele_epoch_end){1, 49};
+        event.is_one_batch_apart = kind != TWO_BATCHES;
+        const struct stele_follower_update update = step(&it, event);
+        assert_int_equal(update.has_cut, kind == RECOVERED);
+        assert_int_equal(update.keeps_committed, kind != RECOVERED);
+        assert_int_equal(update.cut_offset, 49);
+        assert_int_equal(update.committed_end_offset, it.log.end_offset);
+        assert_false(update.lost_committed || update.has_restart);
+    }
+}
+
 /* The log ends at 50, and 30 is its high watermark. */
 static void test_uncommitted_copy_with_gaps_is_refetched(void **state)
 {
@@ -402,6 +427,7 @@ int main(void)
         cmocka_unit_test(test_refill_before_the_fetch_if_a_cut_has_removed_a_marker),
         cmocka_unit_test(test_a_follower_that_is_only_behind_keeps_its_log),
         cmocka_unit_test(test_cleaned_records_count_as_committed),
+        cmocka_unit_test(test_a_recovered_last_batch_of_another_epoch_is_refetched),
         cmocka_unit_test(test_uncommitted_copy_with_gaps_is_refetched),
         cmocka_unit_test(test_every_assigned_replica_holds_tombstones),
         cmocka_unit_test(test_incremental_session_sends_a_new_minimum),

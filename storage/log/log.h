@@ -205,6 +205,9 @@ void stele_log_reject_segment(struct stele_log *log, int64_t base_offset);
 /** A pinned slice could not be read. Verifies its batches, which blocks, and records the damage. The log is FAILED only
  * if the disk takes no writes either. */
 void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice *slice);
+/** Whether at most one batch holds offsets from `offset` on. Reads headers, which blocks. False if they cannot be read.
+ */
+bool stele_log_ends_within_one_batch(struct stele_log *log, int64_t offset);
 /** The log's latest epoch is corrupt. Records its batches as damaged, or forgets the epoch if they are deleted.
  * After an error nothing has changed, or the log is FAILED. */
 void stele_log_reject_last_epoch(struct stele_log *log);

@@ -214,6 +214,27 @@ void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice 
     }
 }
 
+bool stele_log_ends_within_one_batch(struct stele_log *log, int64_t offset)
+{
+    if (stele_log__usable(log) != STELE_OK)
+        return false;
+    const int64_t from = stele_max_i64(offset, log->log_start_offset);
+    int batches = 0;
+    for (int at = stele_log__floor(log, from); at < log->segment_count && batches <= 1; at++) {
+        struct stele_segment *seg = log->segments[at];
+        struct stele_batch_header header;
+        int64_t pos = 0, bytes = 0;
+        enum stele_err err = stele_segment_find(seg, stele_max_i64(from, seg->base_offset), &pos, &header);
+        if (err == STELE_OK)
+            err = stele_segment_header_at(seg, pos, &header, &bytes);
+        if (err == STELE_OK)
+            batches += pos + bytes < seg->bytes ? 2 : 1;
+        else if (err != STELE_END)
+            return false;
+    }
+    return batches <= 1;
+}
+
 void stele_log_reject_last_epoch(struct stele_log *log)
 {
     if (stele_log__usable(log) != STELE_OK || log->epochs.count == 0)

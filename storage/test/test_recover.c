@@ -886,6 +886,19 @@ static void test_damage_is_kept_without_checkpoints(void **state)
     assert_int_equal(stele_log_high_watermark(w->log), 1);
 }
 
+static void test_only_the_last_batch_is_within_one_batch_of_the_end(void **state)
+{
+    enum { BATCHES = 20 }; /* several segments */
+    struct log_world *w = *state;
+    world_fill(w, 1);
+    for (int64_t end = 1; end <= BATCHES; end++) {
+        for (int64_t offset = 0; offset <= end; offset++)
+            assert_int_equal(stele_log_ends_within_one_batch(w->log, offset), offset >= end - 1);
+        world_append(w, 1, 0);
+    }
+    assert_true(world_last_base(w) > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -920,6 +933,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_overlapping_segments, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_epochs_of_an_emptied_log_are_not_guessed, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_overlapping_segment_of_a_newer_epoch_stays, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_only_the_last_batch_is_within_one_batch_of_the_end, world_set_up,
+                                        world_tear_down),
         cmocka_unit_test_setup_teardown(test_batches_that_do_not_follow, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_empty_segment_in_the_middle, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_segment_that_begins_above_its_base, world_set_up, world_tear_down),
