@@ -309,6 +309,14 @@ static bool has_heard_of(const struct look *look, const struct cluster_node *nod
     return true;
 }
 
+/* Even without a reboot, the recovery of the member's new process may have truncated a corrupt batch. */
+static bool knows_only_earlier_process(const struct look *look, const struct cluster_node *node)
+{
+    const struct stele_image_member *member =
+        stele_image_member_of(&look->node->server.node->control.mlog.image, node->number + 1);
+    return member != NULL && member->node_epoch != node->server.node->context.node_epoch;
+}
+
 /* A deposed leader can still receive an old fetch of a replica that the controller has removed since. */
 static bool was_removed_in_later_epoch(const struct look *look, int32_t id)
 {
@@ -330,6 +338,7 @@ static void check_members(struct look *look, const struct stele_node_set *member
         bool has_lost = node->is_amnesiac || !has_heard_of(look, node);
         const bool was_hit = cluster_past_of(node, look->topic, look->of->key.number)->sent_at_loss > 0;
         bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped || was_hit)) ||
+                        (was_hit && knows_only_earlier_process(look, node)) ||
                         replica->files == CLUSTER_FILES_REFILLING;
         if (replica->of == NULL || !cluster_probe_is_online(replica->of))
             continue;
