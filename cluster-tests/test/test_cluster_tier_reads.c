@@ -8,6 +8,7 @@
 enum { DELAY_US = 30000, VALUE_BYTES = 60000, RECORDS = 100, LOCAL_RECORDS = 2, READERS = 24 };
 
 static struct sim_bucket bucket;
+static const char *transactional_id; /* of send_batch; NULL: its batches are only idempotent */
 static int64_t timestamps[RECORDS + LOCAL_RECORDS];
 
 static struct stele_partition *leader(void)
@@ -61,6 +62,7 @@ static int tear_down(void **state)
     (void)state;
     cluster_nodes_stop(&cluster);
     sim_bucket_deinit(&bucket);
+    transactional_id = NULL;
     end();
     return 0;
 }
@@ -337,8 +339,10 @@ enum { NEW_PRODUCER = 6, PRODUCER = 7, ONE_SHOT = 9, STRADDLER = 11, HOUR_MS = 3
 static struct stele_produce_result send_batch(int64_t producer_id, int32_t sequence, int64_t timestamp)
 {
     static const uint8_t value[VALUE_BYTES];
-    const struct stele_batch_options options = {
-        .partition_leader_epoch = -1, .producer_id = producer_id, .base_sequence = sequence};
+    const struct stele_batch_options options = {.partition_leader_epoch = -1,
+                                                .attributes = transactional_id != NULL ? STELE_BATCH_TRANSACTIONAL : 0,
+                                                .producer_id = producer_id,
+                                                .base_sequence = sequence};
     const struct stele_record_in record = {.timestamp = timestamp, .value = value, .value_bytes = sizeof(value)};
     struct stele_batch_builder *builder = stele_batch_builder_new(&cluster.process.mem, &options);
     struct stele_buf *batch = NULL;
@@ -347,9 +351,13 @@ static struct stele_produce_result send_batch(int64_t producer_id, int32_t seque
     assert_ok(stele_batch_builder_finish(builder, &batch));
     stele_batch_builder_free(builder);
     struct stele_produce_partition part = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
-    const struct stele_request request = {
-        .header.api = STELE_API_PRODUCE,
-        .body.produce = {.acks = -1, .timeout_ms = 3000, .partitions = &part, .partition_count = 1}};
+    const struct stele_request request = {.header.api = STELE_API_PRODUCE,
+                                          .body.produce = {.acks = -1,
+                                                           .timeout_ms = 3000,
+                                                           .partitions = &part,
+                                                           .partition_count = 1,
+                                                           .transactional_id = transactional_id,
+                                                           .is_txn_v1 = transactional_id != NULL}};
     struct cluster_ask *asked = cluster_nodes_send(&cluster, partition()->leader_id, &request);
     asked->records = batch;
     cluster_nodes_until(&cluster, all_answered, "the batch is answered");
@@ -436,6 +444,62 @@ static void test_a_retry_is_found_in_the_bucket(void **state)
     assert_int_equal(retry_batch(STRADDLER, 0, later_ms).base_offset, first + 4);
     assert_int_equal(retry_batch(PRODUCER, 4, later_ms).err, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
     assert_int_equal(retry_batch(PRODUCER, 3, later_ms).base_offset, end);
+}
+
+static int32_t coordinator;
+static int64_t txn_producer_id;
+
+static bool has_producer_id(struct cluster_nodes *nodes)
+{
+    const struct stele_request request = {.header.api = STELE_API_INIT_TRANSACTIONS,
+                                          .body.init_transactions = {.transactional_id = transactional_id,
+                                                                     .transaction_timeout_ms = 60000,
+                                                                     .producer_id = -1,
+                                                                     .producer_epoch = -1}};
+    coordinator = coordinator % CLUSTER_NODES + 1;
+    const struct stele_init_transactions_response *response =
+        &cluster_nodes_ask(nodes, coordinator, &request)->body.init_transactions;
+    txn_producer_id = response->producer_id;
+    return response->err == STELE_OK;
+}
+
+static void add_partition(void)
+{
+    const struct stele_group_partition part = {.topic = "t"};
+    const struct stele_request request = {.header.api = STELE_API_ADD_PARTITIONS_TO_TXN,
+                                          .body.add_partitions_to_txn = {.transactional_id = transactional_id,
+                                                                         .producer_id = txn_producer_id,
+                                                                         .partitions = &part,
+                                                                         .partition_count = 1}};
+    assert_ok(cluster_nodes_ask(&cluster, coordinator, &request)->body.add_partitions_to_txn.err);
+}
+
+/* In the first transaction protocol, the next transaction has the same epoch, so it admits the delayed batch. */
+static void test_a_delayed_batch_of_an_uploaded_transaction_is_refused(void **state)
+{
+    (void)state;
+    begin_tiered(1);
+    const int64_t now_ms = stele_env_wall_ms(&cluster.env.env);
+    transactional_id = "a";
+    bucket.faults.refused_ops = 0;
+    (void)ask(&(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                      .body.find_coordinator = {.group_id = "", .transactional_id = transactional_id}});
+    cluster_nodes_until(&cluster, has_producer_id, "the producer has an id");
+    add_partition();
+    for (int32_t sequence = 0; sequence < 2; sequence++)
+        assert_ok(send_batch(txn_producer_id, sequence, now_ms).err);
+    const struct stele_request abort_request = {
+        .header.api = STELE_API_END_TXN,
+        .body.end_txn = {.transactional_id = transactional_id, .producer_id = txn_producer_id, .is_txn_v1 = true}};
+    assert_ok(cluster_nodes_ask(&cluster, coordinator, &abort_request)->body.end_txn.err);
+    set_topic("local.retention.ms", "1000");
+    cluster_nodes_run(&cluster, 20 * SECOND_US);
+    const int64_t end = stele_log_end_offset(leader()->log);
+    assert_int_equal(stele_log_start_offset(leader()->log), end);
+    move_replica();
+    add_partition();
+    assert_int_equal(retry_batch(txn_producer_id, 1, now_ms).err, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(retry_batch(txn_producer_id, 2, now_ms).base_offset, end);
 }
 
 static struct stele_produce_result await_batch(int64_t producer_id, int64_t timestamp)
@@ -598,6 +662,7 @@ int main(void)
         TEST(test_an_epoch_of_the_bucket_is_no_divergence),
         TEST(test_offsets_of_both_tiers),
         TEST(test_a_retry_is_found_in_the_bucket),
+        TEST(test_a_delayed_batch_of_an_uploaded_transaction_is_refused),
         TEST(test_a_retry_is_found_behind_many_pieces),
         TEST(test_future_timestamps_make_no_piece_recent),
         TEST(test_a_retry_is_found_after_the_default_is_turned_off),

@@ -113,7 +113,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
                               .leader_epoch = partition->replica.leader.leader_epoch};
     struct stele_env *env = partition->shard->env;
     struct stele_older_batches older;
-    if (!produce->is_internal && stele_partition__older_batches(partition, &produce->validated.header, &older))
+    if (!produce->is_internal && stele_partition__older_batches(partition, &older))
         in.older = &older;
     const int64_t began_us = stele_env_mono_us(env);
     enum stele_err err =

@@ -41,7 +41,7 @@ static void see(void *arg, const struct stele_batch_header *header)
     const int64_t id = header->producer_id, offset = stele_batch_last_offset(header);
     if (partition->replica.leader_epoch - header->partition_leader_epoch >= STELE_PROMOTION_EPOCH_GAP)
         recall->has_passed_promotion = true;
-    else if (id != STELE_NO_PRODUCER_ID && (header->attributes & STELE_BATCH_TRANSACTIONAL) == 0)
+    else if (id != STELE_NO_PRODUCER_ID && (header->attributes & STELE_BATCH_CONTROL) == 0)
         stele_evicted_add(stele_log_evicted(partition->log), partition->shard->env->mem,
                           (struct stele_evicted_span){id, id, offset, offset});
 }

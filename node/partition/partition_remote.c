@@ -272,11 +272,10 @@ bool stele_partition__awaits_recall(struct stele_partition *partition, int64_t p
     return STELE_GUARD(1300);
 }
 
-/* An open transaction is never uploaded. */
-bool stele_partition__older_batches(struct stele_partition *partition, const struct stele_batch_header *header,
-                                    struct stele_older_batches *out_older)
+/* An open transaction is never uploaded, but a batch of an ended one can arrive late, within the next. */
+bool stele_partition__older_batches(struct stele_partition *partition, struct stele_older_batches *out_older)
 {
-    if (!stele_partition__tier(partition)->is_tiered || (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0)
+    if (!stele_partition__tier(partition)->is_tiered)
         return false;
     *out_older = (struct stele_older_batches){.walk = stele_partition__walk_older, .ctx = partition};
     return STELE_GUARD(1200);

@@ -59,8 +59,7 @@ bool stele_partition__lacks_producers(const struct stele_partition *partition);
 /** Whether a batch or marker of this producer must wait for that. If so, the recall is under way. */
 bool stele_partition__awaits_recall(struct stele_partition *partition, int64_t producer_id);
 /** Where the log may search for the first attempt of a client's batch. False: only in its segments. */
-bool stele_partition__older_batches(struct stele_partition *partition, const struct stele_batch_header *header,
-                                    struct stele_older_batches *out_older);
+bool stele_partition__older_batches(struct stele_partition *partition, struct stele_older_batches *out_older);
 
 /** Answers a lookup for the start or the end of a tier. False: it is for something else. */
 bool stele_partition__list_tiers(const struct stele_partition *partition, struct stele_list_op *list);
