@@ -253,7 +253,8 @@ static void copy(struct copier *copier)
     for (bool has_ended = false; !has_ended && !is_stopping && copier->status == 0;) {
         copy_some(copier);
         const bool is_full = copier->records >= copier->records_max;
-        if (copier->status == 0)
+        /* Without a position there is nothing to commit, and a consumer outside its group could not. */
+        if (copier->status == 0 && (copier->records > 0 || sum_positions(copier) > 0))
             end_transaction(copier);
         has_ended = copier->status == 0 && copier->stops_at_end && !is_full && is_at_end(copier);
     }

@@ -1,11 +1,14 @@
 """See test_examples.sh."""
 
 import re
+import subprocess
+from contextlib import suppress
 
 from harness import run_test, wait_for
 from harness.common import ROOT, require_programs, run
 from harness.release import COMMITS, extract
 
+OUTAGE_SECONDS = 10
 LINES = [str(number) for number in range(300)]
 TEXT = "".join(f"{line}\n" for line in LINES)
 # consume.c stops after one second without a record, which a busy machine can exceed.
@@ -89,11 +92,29 @@ def check_lines(cluster, program):
         assert stored(cluster, topic) == "first\n"
 
 
+def check_outage(cluster, program):
+    """A copier outlasts an outage in which it loses its group, and has time for more rounds than it allows failures."""
+    source, copy = create(cluster, "outage"), create(cluster, "outage-copy")
+    copier = cluster.spawn([program, cluster.bootstrap, source, copy, copy, copy, "-X", "session.timeout.ms=2000"])
+    cluster.stele("produce", source, stdin=TEXT)
+    wait_for("the first copy", lambda: stored(cluster, copy) == TEXT)
+    cluster[1].stop()
+    with suppress(subprocess.TimeoutExpired):
+        copier.wait(OUTAGE_SECONDS)
+    cluster[1].start()
+    assert copier.poll() is None
+    cluster.stele("produce", source, stdin=TEXT)
+    wait_for("the second copy", lambda: stored(cluster, copy) == 2 * TEXT)
+    copier.terminate()
+    assert copier.wait(60) == 0
+
+
 def current_examples(cluster):
     programs = build_examples(cluster, ROOT, "current")
     check_examples(cluster, programs, "current")
     for name in ("produce", "own_loop"):
         check_lines(cluster, programs[name])
+    check_outage(cluster, programs["copy_once"])
 
 
 def released_examples(cluster):
