@@ -474,10 +474,17 @@ static void add_partition(void)
     assert_ok(cluster_nodes_ask(&cluster, coordinator, &request)->body.add_partitions_to_txn.err);
 }
 
-/* In the first transaction protocol, the next transaction has the same epoch, so it admits the delayed batch. */
-static void test_a_delayed_batch_of_an_uploaded_transaction_is_refused(void **state)
+static void abort_transaction(void)
 {
-    (void)state;
+    const struct stele_request request = {
+        .header.api = STELE_API_END_TXN,
+        .body.end_txn = {.transactional_id = transactional_id, .producer_id = txn_producer_id, .is_txn_v1 = true}};
+    assert_ok(cluster_nodes_ask(&cluster, coordinator, &request)->body.end_txn.err);
+}
+
+/* Leaves an aborted transaction of two batches only in the bucket. Returns their timestamp. */
+static int64_t begin_with_uploaded_transaction(void)
+{
     begin_tiered(1);
     const int64_t now_ms = stele_env_wall_ms(&cluster.env.env);
     transactional_id = "a";
@@ -488,17 +495,45 @@ static void test_a_delayed_batch_of_an_uploaded_transaction_is_refused(void **st
     add_partition();
     for (int32_t sequence = 0; sequence < 2; sequence++)
         assert_ok(send_batch(txn_producer_id, sequence, now_ms).err);
-    const struct stele_request abort_request = {
-        .header.api = STELE_API_END_TXN,
-        .body.end_txn = {.transactional_id = transactional_id, .producer_id = txn_producer_id, .is_txn_v1 = true}};
-    assert_ok(cluster_nodes_ask(&cluster, coordinator, &abort_request)->body.end_txn.err);
+    abort_transaction();
     set_topic("local.retention.ms", "1000");
     cluster_nodes_run(&cluster, 20 * SECOND_US);
+    assert_int_equal(stele_log_start_offset(leader()->log), stele_log_end_offset(leader()->log));
+    return now_ms;
+}
+
+/* In the first transaction protocol, the next transaction has the same epoch, so it admits the delayed batch. */
+static void test_a_delayed_batch_of_an_uploaded_transaction_is_refused(void **state)
+{
+    (void)state;
+    const int64_t now_ms = begin_with_uploaded_transaction();
     const int64_t end = stele_log_end_offset(leader()->log);
-    assert_int_equal(stele_log_start_offset(leader()->log), end);
     move_replica();
     add_partition();
     assert_int_equal(retry_batch(txn_producer_id, 1, now_ms).err, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(retry_batch(txn_producer_id, 2, now_ms).base_offset, end);
+}
+
+/* The new replica copies only the marker of an empty transaction. */
+static void test_a_marker_does_not_replace_the_recall(void **state)
+{
+    (void)state;
+    const int64_t now_ms = begin_with_uploaded_transaction();
+    const int64_t end = stele_log_end_offset(leader()->log) + 1;
+    bucket.faults.refused_ops = 1 << STELE_BUCKET_PUT;
+    move_replica(); /* a leader that knows the producer would skip the marker */
+    add_partition();
+    abort_transaction();
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    assert_int_equal(stele_log_end_offset(leader()->log), end);
+    bucket.faults.refused_ops = SIM_BUCKET_ALL_OPS;
+    move_replica();
+    assert_true(stele_producers_has(stele_log_producers(leader()->log), txn_producer_id));
+    add_partition();
+    assert_int_equal(send_batch(txn_producer_id, 0, now_ms).err, STELE_NOT_ENOUGH_REPLICAS);
+    bucket.faults.refused_ops = 1 << STELE_BUCKET_PUT;
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_equal(retry_batch(txn_producer_id, 0, now_ms).err, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
     assert_int_equal(retry_batch(txn_producer_id, 2, now_ms).base_offset, end);
 }
 
@@ -663,6 +698,7 @@ int main(void)
         TEST(test_offsets_of_both_tiers),
         TEST(test_a_retry_is_found_in_the_bucket),
         TEST(test_a_delayed_batch_of_an_uploaded_transaction_is_refused),
+        TEST(test_a_marker_does_not_replace_the_recall),
         TEST(test_a_retry_is_found_behind_many_pieces),
         TEST(test_future_timestamps_make_no_piece_recent),
         TEST(test_a_retry_is_found_after_the_default_is_turned_off),

@@ -2,7 +2,7 @@
  * whose batches are only in the bucket. When it leads, it recalls them from there, once and in the background.
  *
  * Invariants
- *  1. Until then it takes no batch or marker of a producer that it does not know. Nothing else waits.
+ *  1. Until then it takes no batch or marker of a producer whose sequence it does not know. Nothing else waits.
  *  2. So a transaction that is open in the head's footer, and whose producer it does not know, has lost its marker. The
  *     leader appends the one that the footer implies.
  *  3. Afterwards those producers count as evicted (storage/log/evicted.h), and no other one depends on the bucket. */

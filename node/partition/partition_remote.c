@@ -265,7 +265,7 @@ bool stele_partition__awaits_recall(struct stele_partition *partition, int64_t p
 {
     if (partition->tier.record == NULL || producer_id == STELE_NO_PRODUCER_ID ||
         !stele_partition__lacks_producers(partition) ||
-        stele_producers_has(stele_log_producers(partition->log), producer_id))
+        stele_producers_has_sequence(stele_log_producers(partition->log), producer_id))
         return false;
     if (!stele_timer_is_armed(&partition->remote.recall_timer))
         stele_shard_arm(partition->shard, &partition->remote.recall_timer, stele_env_mono_ms(partition->shard->env));

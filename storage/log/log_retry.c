@@ -213,13 +213,13 @@ static bool search_older(struct stele_log *log, const struct stele_older_batches
     }
 }
 
-/* Of a first attempt. A producer that has expired may continue with any sequence number. */
+/* Of a first attempt. A producer that has expired may continue with any sequence number, unless it has a marker. */
 static bool is_in_sequence(const struct stele_log *log, const struct search *search)
 {
     const struct stele_batch_header *last = &search->interval.last, *next = search->retry;
     if (!search->interval.has_earlier || last->base_sequence < 0 ||
         last->max_timestamp <= stele_producers_expired_through(log->producers))
-        return true;
+        return next->base_sequence == 0 || !stele_producers_has(log->producers, next->producer_id);
     const int32_t expected =
         last->producer_epoch == next->producer_epoch
             ? stele_sequence_add(stele_sequence_add(last->base_sequence, last->last_offset_delta), 1)
@@ -232,7 +232,7 @@ enum stele_err stele_log__find_retried(struct stele_log *log, const struct stele
                                        struct stele_duplicate *out_duplicate)
 {
     struct stele_evicted *evicted = stele_producers_evicted(log->producers);
-    const bool is_known = stele_producers_has(log->producers, header->producer_id);
+    const bool is_known = stele_producers_has_sequence(log->producers, header->producer_id);
     const struct stele_evicted_span *span = is_known ? NULL : stele_evicted_find(evicted, header->producer_id);
     struct search search = {.retry = header,
                             .leader_epoch = append->leader_epoch,

@@ -10,7 +10,7 @@
 #pragma GCC diagnostic ignored "-Wsign-conversion"
 #pragma GCC diagnostic ignored "-Wswitch-enum"
 
-enum { GUARD_ABORTED_BATCH_IS_NO_DUPLICATE = 3450 };
+enum { GUARD_ABORTED_BATCH_IS_NO_DUPLICATE = 3450, GUARD_MARKER_GIVES_NO_SEQUENCE = 3457 };
 enum { SNAPSHOT_VERSION = 1, LOAD_ENTRIES = 1024, STEADY_SPAN_MS = 1000, DONE_KEPT = 32 };
 
 struct stele_producers *stele_producers_new(struct stele_mem *mem, int64_t expiration_ms)
@@ -168,9 +168,22 @@ bool stele_producers_has(const struct stele_producers *producers, int64_t produc
     return producer != NULL && !producer->is_new;
 }
 
+static bool has_sequence(const struct stele_known_producer *producer)
+{
+    return !producer->is_new &&
+           (producer->batch_count > 0 || !producer->lacks_batches || !STELE_GUARD(GUARD_MARKER_GIVES_NO_SEQUENCE));
+}
+
+bool stele_producers_has_sequence(const struct stele_producers *producers, int64_t producer_id)
+{
+    const struct stele_known_producer *producer = find(producers, producer_id);
+    return producer != NULL && has_sequence(producer);
+}
+
 bool stele_producers_may_be_evicted(const struct stele_producers *producers, int64_t producer_id)
 {
-    return stele_evicted_find(&producers->evicted, producer_id) != NULL && !stele_producers_has(producers, producer_id);
+    return stele_evicted_find(&producers->evicted, producer_id) != NULL &&
+           !stele_producers_has_sequence(producers, producer_id);
 }
 
 struct stele_evicted *stele_producers_evicted(struct stele_producers *producers)
@@ -215,7 +228,7 @@ int stele_producers_forgotten(const struct stele_producers *producers, const str
 {
     const struct stele_known_producer *producer = find(producers, header->producer_id);
     if (producer == NULL || !producer->lacks_batches || producer->epoch != header->producer_epoch ||
-        header->base_sequence < 0 || producer->batches[0].last_sequence < 0)
+        header->base_sequence < 0 || producer->batch_count == 0 || producer->batches[0].last_sequence < 0)
         return 0;
     const struct stele_producer_batch *oldest = &producer->batches[0];
     if (stele_sequence_sub(oldest->last_sequence, header->base_sequence) > INT32_MAX / 2)
@@ -341,13 +354,16 @@ static void classify(struct stele_known_producer *producer, int16_t epoch, int32
 static void apply_data(struct stele_producers *producers, struct stele_known_producer *producer,
                        const struct stele_batch_header *header)
 {
+    const bool was_unknown = !has_sequence(producer);
     classify(producer, header->producer_epoch, header->base_sequence, header->max_timestamp);
     set_epoch(producer, header->producer_epoch);
+    if (producer->batch_count == 0)
+        producer->lacks_batches = false;
     const struct stele_evicted *evicted = &producers->evicted; /* a replay does not know yet whether it is tiered */
-    if (producer->is_new && header->base_sequence > 0 && STELE_GUARD(714))
+    if (was_unknown && header->base_sequence > 0 && STELE_GUARD(714))
         producer->lacks_batches = stele_evicted_find(evicted, producer->id) != NULL ||
                                   (evicted->unseen_below > evicted->window_offset && STELE_GUARD(1302));
-    if (producer->is_new && STELE_GUARD(719))
+    if (was_unknown && STELE_GUARD(719))
         stele_evicted_cancel(&producers->evicted, producer->id);
     add_batch(producer, header);
     producer->last_timestamp = header->max_timestamp;
@@ -363,6 +379,7 @@ static bool apply_marker(struct stele_producers *producers, struct stele_known_p
 {
     bool was_open = producer->txn_first_offset >= 0;
     set_epoch(producer, header->producer_epoch);
+    producer->lacks_batches |= producer->is_new;
     producer->coordinator_epoch = control->coordinator_epoch;
     if (producer->class == STELE_PRODUCER_ONE_SHOT) /* its epochs fence late batches, so it outlasts a flood */
         producer->class = STELE_PRODUCER_REPEATED;
@@ -782,7 +799,7 @@ static enum stele_err load_entry(struct stele_producers *producers, const struct
     producer->epoch = entry->producer_epoch;
     producer->coordinator_epoch = entry->coordinator_epoch;
     producer->last_timestamp = entry->timestamp;
-    producer->lacks_batches = entry->last_offset >= 0;
+    producer->lacks_batches = true;
     if (entry->last_offset >= 0)
         producer->batches[producer->batch_count++] =
             (struct stele_producer_batch){.last_sequence = entry->last_sequence,

@@ -53,7 +53,10 @@ int stele_producers_forgotten(const struct stele_producers *producers, const str
  * duplicate then: after an abort, librdkafka gives new records the sequence numbers of a batch that got no response. */
 bool stele_producers_may_be_aborted(const struct stele_producers *producers, const struct stele_batch_header *header,
                                     int64_t offset);
-/** Whether the producer is not known, but the log may have a batch that it can still retry. */
+/** Whether the producer's next sequence number is known. A marker alone does not tell it: the producer may have been
+ * evicted before, and may have batches in that epoch. */
+bool stele_producers_has_sequence(const struct stele_producers *producers, int64_t producer_id);
+/** Whether that is not known, but the log may have a batch that it can still retry. */
 bool stele_producers_may_be_evicted(const struct stele_producers *producers, int64_t producer_id);
 struct stele_evicted *stele_producers_evicted(struct stele_producers *producers);
 /** The lowest offset at which such a batch can end; INT64_MAX: there is none. */

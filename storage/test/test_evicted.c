@@ -1,5 +1,6 @@
 /* A log tells a retry from a first attempt after the producer's state has been evicted. */
 #include "storage/log/evicted.h"
+#include "storage/log/log_tiered.h"
 #include "storage/log/producer_pool.h"
 #include "storage/test/clean_world.h"
 
@@ -106,6 +107,56 @@ static void sequences_and_epochs_are_checked_against_the_log(void **state)
     evict_all(w);
     producer_epoch = 0;
     assert_int_equal(attempt(w, 7, 4, &appended), STELE_INVALID_PRODUCER_EPOCH);
+}
+
+static enum stele_err attempt_txn(struct log_world *w, int64_t producer_id, int32_t sequence)
+{
+    const struct stele_batch_options options = world_options(producer_id, sequence, STELE_BATCH_TRANSACTIONAL);
+    return world_put(w, world_build(w, &options, stele_log_end_offset(w->log)), STELE_ORIGIN_CLIENT, 0);
+}
+
+/* In the first transaction protocol, the marker of an empty transaction has the epoch of the earlier batches. */
+static void test_a_marker_does_not_hide_an_evicted_producers_batches(void **state)
+{
+    enum { RUNS, STOPS, CRASHES, WAYS };
+    struct log_world *w = begin(state);
+    for (int way = 0; way < WAYS; way++) {
+        const int64_t id = 10 + way;
+        assert_ok(attempt_txn(w, id, 0));
+        assert_ok(attempt_txn(w, id, 1));
+        world_append_abort(w, id);
+        evict_all(w);
+        assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
+        world_append_abort(w, id);
+        const int64_t end = stele_log_end_offset(w->log);
+        if (way == STOPS) {
+            world_stop(w);
+            world_open(w);
+            join(w);
+        } else if (way == CRASHES) {
+            assert_ok(stele_log_flush(w->log));
+            world_reopen(w, end, end);
+            join(w);
+        }
+        assert_int_equal(attempt_txn(w, id, 0), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        assert_int_equal(attempt_txn(w, id, 3), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        assert_ok(attempt_txn(w, id, 2));
+        assert_int_equal(stele_log_end_offset(w->log), end + 1);
+        assert_int_equal(attempt_txn(w, id, 1), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        world_append_abort(w, id);
+    }
+}
+
+/* Producer 2 is in a span, but has never written. */
+static void test_a_producer_with_only_a_marker_begins_at_sequence_zero(void **state)
+{
+    struct log_world *w = begin(state);
+    world_append(w, 1, 0);
+    stele_evicted_add(stele_log_evicted(w->log), w->test.env.mem, (struct stele_evicted_span){1, 3, 0, 0});
+    world_append_abort(w, 2);
+    assert_int_equal(attempt_txn(w, 2, 1), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_ok(attempt_txn(w, 2, 0));
+    assert_false(stele_producers_may_be_evicted(stele_log_producers(w->log), 2));
 }
 
 static void a_corrupt_header_hides_no_first_attempt(void **state)
@@ -322,6 +373,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(retries_are_found_however_the_log_came_by_its_state),
         TEST(sequences_and_epochs_are_checked_against_the_log),
+        TEST(test_a_marker_does_not_hide_an_evicted_producers_batches),
+        TEST(test_a_producer_with_only_a_marker_begins_at_sequence_zero),
         TEST(a_corrupt_header_hides_no_first_attempt),
         TEST(a_corrupt_offset_hides_no_first_attempt),
         TEST(a_corrupt_producer_id_hides_no_first_attempt),
