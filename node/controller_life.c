@@ -509,6 +509,7 @@ static enum stele_err open_metadata(struct stele_controller *control)
                               "a new node cannot start while a log directory is offline; fix the directory that is "
                               "named above, or remove it from log.dirs");
     stele_metadata_log_config(&open.config);
+    stele_metadata_log_bound_import(&open);
     if (err == STELE_OK && !is_named) /* before a recovery point says so */
         err = stele_partition_metadata_write(control->shard->env->vfs, path, &topic_id, true);
     if (err == STELE_OK)

@@ -1,6 +1,9 @@
-/* The files and descriptors that the metadata log keeps between two snapshots. */
+/* The files and descriptors that the metadata log keeps between two snapshots, and its import from them. */
 #include "base/test/support.h"
+#include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/one_partition.h"
+#include "storage/files/checkpoint.h"
+#include "storage/files/manifest.h"
 
 #include <stdio.h>
 
@@ -65,11 +68,71 @@ static void test_a_truncated_segment_is_unlinked(void **state)
     end();
 }
 
+/* Kills a follower of the metadata log, and removes its manifests. Returns the log's end offset. */
+static int64_t begin_import(void)
+{
+    begin(1, (const int[]){0, 1, 2}, 3, "2");
+    cluster_nodes_run(&cluster, 6 * (int64_t)SECOND_US);
+    struct sim_server *node = &cluster.nodes[others[0] - 1];
+    const int64_t end_offset = stele_log_end_offset(cluster_nodes_control(&cluster, others[0])->mlog.log);
+    sim_server_die(node, SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 1000);
+    sim_shorten_file(node->disk, "a/" STELE_MANIFEST_FILE, -1);
+    sim_shorten_file(node->disk, "a/" STELE_MANIFEST_COPY_FILE, -1);
+    return end_offset;
+}
+
+static void write_checkpoint(const char *name, int64_t offset)
+{
+    struct stele_checkpoint checkpoint;
+    stele_checkpoint_init(&checkpoint, &cluster.process.mem);
+    assert_ok(stele_checkpoint_add(&checkpoint, STELE_METADATA_TOPIC_NAME, 0, offset));
+    assert_ok(stele_checkpoint_write(&checkpoint, sim_disk_vfs(cluster.nodes[others[0] - 1].disk), "a", name));
+    stele_checkpoint_deinit(&checkpoint);
+}
+
+static bool does_node_start(void)
+{
+    struct sim_server *node = &cluster.nodes[others[0] - 1];
+    sim_server_start(node);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    return node->state == SIM_SERVER_SERVING;
+}
+
+static void test_one_corrupt_checkpoint_does_not_stop_an_import(void **state)
+{
+    static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_HIGH_WATERMARK_FILE, STELE_LOG_START_FILE};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        write_checkpoint(names[i], begin_import() + 800);
+        assert_true(does_node_start());
+        end();
+    }
+}
+
+/* Both checkpoints say so, or the only one that is left. */
+static void test_an_import_notices_a_lost_end(void **state)
+{
+    static const char *const removed[] = {NULL, "a/" STELE_RECOVERY_POINT_FILE, "a/" STELE_HIGH_WATERMARK_FILE};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(removed); i++) {
+        const int64_t end_offset = begin_import();
+        write_checkpoint(STELE_RECOVERY_POINT_FILE, end_offset + 1);
+        write_checkpoint(STELE_HIGH_WATERMARK_FILE, end_offset + 1);
+        if (removed[i] != NULL)
+            sim_shorten_file(cluster.nodes[others[0] - 1].disk, removed[i], -1);
+        assert_false(does_node_start());
+        end();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_old_segments_do_not_stay_open),
         cmocka_unit_test(test_a_truncated_segment_is_unlinked),
+        cmocka_unit_test(test_one_corrupt_checkpoint_does_not_stop_an_import),
+        cmocka_unit_test(test_an_import_notices_a_lost_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

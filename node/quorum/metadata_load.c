@@ -1,8 +1,11 @@
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/quorum/metadata_log.h"
 #include "proto/record_batch.h"
 
 #include <string.h>
+
+enum { GUARD_IMPORTED_POINTS_AGREE = 3458 };
 
 struct load {
     struct stele_env *env;
@@ -11,6 +14,17 @@ struct load {
     struct stele_error *error;
     int64_t offset;
 };
+
+/* The recovery point and the high watermark both record what was synced and committed. The log can start at its first
+ * segment, because the snapshot tells where the replay begins. */
+void stele_metadata_log_bound_import(struct stele_log_open *open)
+{
+    if (open->layout != NULL || !STELE_GUARD(GUARD_IMPORTED_POINTS_AGREE))
+        return;
+    open->log_start_offset = 0;
+    if (open->recovery_point > 0 && open->high_watermark >= 0)
+        open->recovery_point = open->high_watermark = stele_min_i64(open->recovery_point, open->high_watermark);
+}
 
 static enum stele_err load_failed(struct load *load, enum stele_err err, const char *what)
 {

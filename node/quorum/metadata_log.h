@@ -143,6 +143,8 @@ struct stele_metadata_log {
 
 /** The settings of its log. */
 void stele_metadata_log_config(struct stele_log_config *out_config);
+/** For a log that no manifest lists, drops from `open` what only one checkpoint claims, since they have no checksum. */
+void stele_metadata_log_bound_import(struct stele_log_open *open);
 
 void stele_metadata_log_init(struct stele_metadata_log *mlog, struct stele_shard *shard);
 /** Drops it without touching a file. */

@@ -109,9 +109,8 @@ static enum stele_err open_log(const struct stele_quorum_recovery *recovery, str
     stele_metadata_log_config(&open.config);
     enum stele_err err = read_point(recovery, STELE_RECOVERY_POINT_FILE, &open.recovery_point);
     if (err == STELE_OK)
-        err = read_point(recovery, STELE_LOG_START_FILE, &open.log_start_offset);
-    if (err == STELE_OK)
         err = read_point(recovery, STELE_HIGH_WATERMARK_FILE, &open.high_watermark);
+    stele_metadata_log_bound_import(&open);
     return err == STELE_OK ? stele_log_open(&open, out_log, &report, error) : err;
 }
 
