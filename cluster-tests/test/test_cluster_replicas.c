@@ -1100,6 +1100,32 @@ static void test_a_cut_off_leader_resets_no_consumer(void **state)
     read_at_a_cut_off_leader();
 }
 
+/* It hears from the controller, but cannot store the record that names its successor. */
+static void test_a_leader_with_a_full_disk_resets_no_consumer(void **state)
+{
+    const struct sim_disk_fault full = {.err = STELE_NO_SPACE, .ops = SIM_DISK_BIT(SIM_DISK_WRITE), .is_lasting = true};
+    (void)state;
+    begin_nodes(1, NULL, NULL);
+    begin_topic((const int[]){1, 2, 0}, 3, "2");
+    assert_ok(put(-1, 10));
+    const int32_t old_leader = others[0], old_epoch = partition()->leader_epoch;
+    const int32_t replicas[] = {others[1], controller};
+    const struct stele_reassigned_partition moved = {.topic = "t", .replicas = replicas, .replica_count = 2};
+    assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_OFFSET_OUT_OF_RANGE);
+    sim_disk_arm(cluster.nodes[old_leader - 1].disk, 1, &full);
+    (void)ask(&(struct stele_request){.header.api = STELE_API_REASSIGN,
+                                      .body.reassign = {.partitions = &moved, .partition_count = 1}});
+    cluster_nodes_run(&cluster, 4 * SECOND_US);
+    assert_int_not_equal(partition()->leader_id, old_leader);
+    assert_ok(put(-1, 20));
+    for (int second = 0; second < 10; second++) {
+        assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_NOT_LEADER_OR_FOLLOWER);
+        cluster_nodes_run(&cluster, SECOND_US);
+    }
+    sim_disk_heal(cluster.nodes[old_leader - 1].disk);
+    end();
+}
+
 /* An observer has no election timer, so it goes on taking the controller for alive. */
 static void test_a_cut_off_observer_resets_no_consumer(void **state)
 {
@@ -1136,6 +1162,7 @@ int main(void)
         cmocka_unit_test(test_failed_sync_of_before),
         cmocka_unit_test(test_failed_directory),
         cmocka_unit_test(test_a_cut_off_leader_resets_no_consumer),
+        cmocka_unit_test(test_a_leader_with_a_full_disk_resets_no_consumer),
         cmocka_unit_test(test_a_cut_off_observer_resets_no_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

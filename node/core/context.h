@@ -198,6 +198,8 @@ struct stele_node_context {
     _Atomic int32_t feature_level; /* the cluster's, as far as this node has applied the metadata; 0: not known yet */
     _Atomic bool is_view_stale;    /* there was no memory to publish the latest metadata */
     _Atomic int64_t behind_ms;     /* monotonic: when the disk last had no room for fetched metadata; 0: never */
+    _Atomic int64_t committed_to;  /* the metadata's high watermark as a controller last reported it; 0: not known */
+    _Atomic int64_t view_offset;   /* of the latest published view */
     _Atomic int64_t backup_offset; /* the newest metadata snapshot in the bucket has the records below it */
     _Atomic int64_t marker_id;     /* node/core/bucket_marker.h; 0: none is committed */
     /* More of the latest BackupRecord; stele_bucket_publish stores `fork_id` first. */

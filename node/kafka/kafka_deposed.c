@@ -24,7 +24,7 @@ bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uu
                        topic->partitions[partition].leader_id == node->node_id &&
                        (topic->partitions[partition].leader_epoch == leader_epoch ||
                         !STELE_GUARD(GUARD_ERROR_IS_OF_THE_CURRENT_EPOCH));
-    return stele_nodes_has_others(shard->nodes, node->node_id) && (!leads || !stele_shard_follows_controller(shard));
+    return stele_nodes_has_others(shard->nodes, node->node_id) && (!leads || !stele_shard_has_current_view(shard));
 }
 
 bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool has_records, bool is_incremental)

@@ -1,9 +1,12 @@
 #include "node/metadata/metadata_view.h"
 
+#include "base/guard.h"
 #include "node/core/fixed_configs.h"
 #include "node/metadata/group_table.h"
 
 #include <string.h>
+
+enum { GUARD_LAGGING_VIEW_IS_NOT_CURRENT = 3459 };
 
 static void topic_unref(struct stele_mem *mem, struct stele_view_topic *copy)
 {
@@ -218,6 +221,7 @@ void stele_metadata_view_publish(struct stele_node_context *node, struct stele_m
         if (watch != NULL)
             shard->env->ops->post(shard->env, watch);
     }
+    node->view_offset = view->offset;
 }
 
 struct stele_metadata_view *stele_shard_view(struct stele_shard *shard)
@@ -239,4 +243,10 @@ void stele_shard_view_deinit(struct stele_shard *shard)
 bool stele_shard_follows_controller(const struct stele_shard *shard)
 {
     return shard->cut_off_ms == 0 && !shard->node->is_view_stale && !shard->node->quorum_loss.is_leaderless;
+}
+
+bool stele_shard_has_current_view(const struct stele_shard *shard)
+{
+    return stele_shard_follows_controller(shard) &&
+           (shard->node->view_offset >= shard->node->committed_to || !STELE_GUARD(GUARD_LAGGING_VIEW_IS_NOT_CURRENT));
 }

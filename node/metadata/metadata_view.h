@@ -65,6 +65,9 @@ void stele_metadata_view_publish(struct stele_node_context *node, struct stele_m
 struct stele_metadata_view *stele_shard_view(struct stele_shard *shard);
 /** False if this node knows that its metadata may stay outdated. Its partitions may then have other leaders. */
 bool stele_shard_follows_controller(const struct stele_shard *shard);
+/** As that, and false too while the view lacks a change that is known to be committed, such as on a full disk. That
+ * also holds for a moment at each change, so use it only for errors that make a client give up its position. */
+bool stele_shard_has_current_view(const struct stele_shard *shard);
 /** When the node is freed: drops the shard's references. */
 void stele_shard_view_deinit(struct stele_shard *shard);
 

@@ -224,9 +224,9 @@ static enum stele_err read_log(struct stele_partition *partition, struct stele_r
     /* What a follower does not have yet is not beyond the partition's end, and who asks may take it for the leader. */
     if (err == STELE_OFFSET_OUT_OF_RANGE && read->was_following && read->offset > stele_log_end_offset(log))
         return STELE_OFFSET_NOT_AVAILABLE;
-    /* Without a controller it may have been deposed, and its successor may have that offset. */
+    /* Without current metadata it may have been deposed, and its successor may have that offset. */
     if (err == STELE_OFFSET_OUT_OF_RANGE && read->is_of_consumer && read->offset > stele_log_end_offset(log) &&
-        !stele_shard_follows_controller(partition->shard) && STELE_GUARD(1503))
+        !stele_shard_has_current_view(partition->shard) && STELE_GUARD(1503))
         return STELE_NOT_LEADER_OR_FOLLOWER;
     if (err == STELE_OK && read->slice.file != NULL &&
         !stele_cached_file_may_hold(read->slice.file, STELE_HOLD_CONSUMER))

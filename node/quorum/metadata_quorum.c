@@ -370,6 +370,18 @@ static void stir(struct stele_metadata_log *mlog)
     mlog->stirred(mlog);
 }
 
+/* It is kept while no controller is known. */
+static void note_committed(struct stele_metadata_log *mlog)
+{
+    const struct stele_quorum *quorum = &mlog->quorum;
+    if (quorum->role == STELE_QUORUM_LEADER)
+        mlog->shard->node->committed_to = mlog->applied_offset;
+    else if (quorum->fetch.is_of_snapshot)
+        mlog->shard->node->committed_to = quorum->fetch.snapshot.end_offset;
+    else if (quorum->fetch.leader_high_watermark >= 0)
+        mlog->shard->node->committed_to = quorum->fetch.leader_high_watermark;
+}
+
 void stele_metadata_log__pump(struct stele_metadata_log *mlog)
 {
     struct stele_env *env = mlog->shard->env;
@@ -390,6 +402,7 @@ void stele_metadata_log__pump(struct stele_metadata_log *mlog)
             carry_log(mlog);
     }
     mlog->is_pumping = false;
+    note_committed(mlog);
     stele_metadata_log__next_change(mlog);
     stir(mlog);
 }
