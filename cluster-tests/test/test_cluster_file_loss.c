@@ -438,6 +438,32 @@ static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
     tear_down();
 }
 
+/* The victim's hole is at the end of its log, so it cannot tell that the follower's last epoch began only after it. */
+static void test_diverged_follower_repairs_the_end_of_an_elected_log(void **unused)
+{
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request elect = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
+    (void)unused;
+    set_up(2, 0);
+    const int64_t shared = acknowledged;
+    stop_node(victim);
+    cluster_nodes_until(&cluster, is_led, "the follower leads");
+    produce(2);
+    sim_server_die(server(others[1]), SIM_DEATH_KILL);
+    lose(SIM_LOSS_LAST_HALVED);
+    sim_server_start(server(victim));
+    cluster_nodes_run(&cluster, (int64_t)20 * SECOND_US);
+    assert_ok(ask(&elect)->body.elect_leaders.results[0].err);
+    cluster_nodes_until(&cluster, is_led_by_victim, "the damaged victim leads");
+    assert_int_equal(stele_log_damage_end(replica(victim)->log, shared - 1), shared);
+    acknowledged = shared;
+    sim_server_start(server(others[1]));
+    expect_restored();
+    tear_down();
+}
+
 static struct stele_fetch_result fetch_in_rack(int32_t node_id, int64_t offset)
 {
     const struct stele_fetch_partition line = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = topic_id,
@@ -891,6 +917,7 @@ int main(void)
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),
+        cmocka_unit_test(test_diverged_follower_repairs_the_end_of_an_elected_log),
         cmocka_unit_test(test_older_files_overlap_the_segments),
         cmocka_unit_test(test_interrupted_repair_becomes_durable),
         cmocka_unit_test(test_new_topic_ignores_checkpoints_of_a_removed_directory),

@@ -10,6 +10,8 @@
 
 #include <string.h>
 
+enum { GUARD_CUTS_AFTER_LOST_EPOCH = 3460 };
+
 /* Visible bytes: what was appended when the log ended at or below the high watermark. */
 
 static void note_appended(struct stele_replica *replica, int64_t end_offset, int64_t bytes)
@@ -392,14 +394,22 @@ static bool is_at_first_batch(struct stele_partition *partition, int64_t offset)
     return is_it;
 }
 
-/* The follower may have the only copy of what this leader lost. It keeps its log until that range is restored or
- * deleted. */
+/* The follower may have the only copy of what this leader lost. It keeps that range until it is restored or
+ * deleted. Later records have diverged in any case, and without them its last epoch may be known here. A compacted log
+ * keeps those too, because a truncation can make its follower discard all of it. */
 static void spare_lost_epoch(const struct stele_partition *partition, const struct stele_fetch_line *line,
                              struct stele_fetch_answer *answer)
 {
     if (!stele_epoch_end_is_known(&answer->diverging) ||
         !stele_replica__may_have_lost_epoch(partition, line->last_fetched_epoch, line->fetch_offset))
         return;
+    const bool is_compacted =
+        stele_log_config(partition->log)->cleanup_compact || stele_log_compaction(partition->log)->gaps_below > 0;
+    if (line->fetch_offset > answer->diverging.end_offset && !is_compacted &&
+        STELE_GUARD(GUARD_CUTS_AFTER_LOST_EPOCH)) {
+        answer->diverging.epoch = line->last_fetched_epoch;
+        return;
+    }
     answer->err = STELE_DAMAGED_RANGE;
     answer->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
 }
