@@ -82,14 +82,14 @@ struct stele_follower {
     int32_t agreed_epoch;  /* the last leader epoch in which the leader accepted this log; -1: none */
     uint64_t generation;
     int64_t delayed_until_ms;       /* INT64_MIN: not */
-    int32_t backoff_ms;             /* the last one; 0: none since the last success */
     int64_t reported_synced_offset; /* in the last fetch of this leader epoch; -1: none */
+    int64_t all_cleaned_offset;     /* as the leader last sent it in this generation; 0: not known */
+    int32_t backoff_ms;             /* the last one; 0: none since the last success */
     bool is_read_from;
-    int64_t all_cleaned_offset; /* as the leader last sent it in this generation; 0: not known */
-    bool is_relied_on;          /* the last metadata has it in the ISR or the ELR, and no mirror truncates it */
-    bool has_agreed;            /* with this leader, on what is below the log's end: since the last cut or restart */
-    bool has_appended;          /* since init, so the log's last epoch came from a leader and not from recovery */
-    uint64_t reached;           /* bits of enum stele_follower_reached, for tests */
+    bool is_relied_on; /* the last metadata has it in the ISR or the ELR, and no mirror truncates it */
+    bool has_agreed;   /* with this leader, on what is below the log's end: since the last cut or restart */
+    bool has_appended; /* since init, so the log's last epoch came from a leader and not from recovery */
+    uint64_t reached;  /* bits of enum stele_follower_reached, for tests */
 };
 
 /** Goes with a question and comes back with its answer, unchanged; it stays on this node. */
