@@ -1072,6 +1072,17 @@ static enum stele_err read_beyond_the_end(int32_t node_id, int32_t leader_epoch)
     return ask->response.body.fetch.results[0].err;
 }
 
+static void expect_no_reset(int32_t old_leader, int32_t old_epoch)
+{
+    cluster_nodes_run(&cluster, 4 * SECOND_US);
+    assert_int_not_equal(partition()->leader_id, old_leader);
+    assert_ok(put(-1, 20));
+    for (int second = 0; second < 10; second++) {
+        assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_NOT_LEADER_OR_FOLLOWER);
+        cluster_nodes_run(&cluster, SECOND_US);
+    }
+}
+
 /* The consumer has its metadata from the deposed leader, so the epoch in its fetch tells that node nothing. */
 static void read_at_a_cut_off_leader(void)
 {
@@ -1081,13 +1092,7 @@ static void read_at_a_cut_off_leader(void)
     assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_OFFSET_OUT_OF_RANGE);
     cut(old_leader, controller, true);
     cut(old_leader, others[1], true);
-    cluster_nodes_run(&cluster, 4 * SECOND_US);
-    assert_int_not_equal(partition()->leader_id, old_leader);
-    assert_ok(put(-1, 20));
-    for (int second = 0; second < 10; second++) {
-        assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_NOT_LEADER_OR_FOLLOWER);
-        cluster_nodes_run(&cluster, SECOND_US);
-    }
+    expect_no_reset(old_leader, old_epoch);
     cut(old_leader, controller, false);
     cut(old_leader, others[1], false);
     end();
@@ -1115,13 +1120,7 @@ static void test_a_leader_with_a_full_disk_resets_no_consumer(void **state)
     sim_disk_arm(cluster.nodes[old_leader - 1].disk, 1, &full);
     (void)ask(&(struct stele_request){.header.api = STELE_API_REASSIGN,
                                       .body.reassign = {.partitions = &moved, .partition_count = 1}});
-    cluster_nodes_run(&cluster, 4 * SECOND_US);
-    assert_int_not_equal(partition()->leader_id, old_leader);
-    assert_ok(put(-1, 20));
-    for (int second = 0; second < 10; second++) {
-        assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_NOT_LEADER_OR_FOLLOWER);
-        cluster_nodes_run(&cluster, SECOND_US);
-    }
+    expect_no_reset(old_leader, old_epoch);
     sim_disk_heal(cluster.nodes[old_leader - 1].disk);
     end();
 }

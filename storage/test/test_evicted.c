@@ -57,6 +57,19 @@ static void evict_all(struct log_world *w)
     assert_true(stele_producers_is_empty(stele_log_producers(w->log)));
 }
 
+static void restart(struct log_world *w, bool is_clean)
+{
+    const int64_t end = stele_log_end_offset(w->log);
+    if (is_clean) {
+        world_stop(w);
+        world_open(w);
+    } else {
+        assert_ok(stele_log_flush(w->log));
+        world_reopen(w, end, end);
+    }
+    join(w);
+}
+
 static void retries_are_found_however_the_log_came_by_its_state(void **state)
 {
     enum { RUNS, STOPS, CRASHES, TRUNCATES, WAYS, PRODUCERS = 100, BATCHES = 5 };
@@ -67,14 +80,8 @@ static void retries_are_found_however_the_log_came_by_its_state(void **state)
             assert_int_equal(put(w, i % PRODUCERS * 37 % 101, way * BATCHES + i / PRODUCERS), FIRST_ATTEMPT);
         evict_all(w);
         assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
-        if (way == STOPS) {
-            world_stop(w);
-            world_open(w);
-            join(w);
-        } else if (way == CRASHES) {
-            assert_ok(stele_log_flush(w->log));
-            world_reopen(w, end, end);
-            join(w);
+        if (way == STOPS || way == CRASHES) {
+            restart(w, way == STOPS);
         } else if (way == TRUNCATES) {
             world_append(w, 2, 0);
             assert_ok(stele_log_truncate(w->log, end + 1));
@@ -129,15 +136,8 @@ static void test_a_marker_does_not_hide_an_evicted_producers_batches(void **stat
         assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
         world_append_abort(w, id);
         const int64_t end = stele_log_end_offset(w->log);
-        if (way == STOPS) {
-            world_stop(w);
-            world_open(w);
-            join(w);
-        } else if (way == CRASHES) {
-            assert_ok(stele_log_flush(w->log));
-            world_reopen(w, end, end);
-            join(w);
-        }
+        if (way != RUNS)
+            restart(w, way == STOPS);
         assert_int_equal(attempt_txn(w, id, 0), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
         assert_int_equal(attempt_txn(w, id, 3), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
         assert_ok(attempt_txn(w, id, 2));
