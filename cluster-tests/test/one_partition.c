@@ -2,6 +2,7 @@
 
 #include "base/test/support.h"
 #include "proto/record_batch.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -214,6 +215,15 @@ void kill_node(int32_t node_id, enum sim_death death)
 {
     sim_server_die(&cluster.nodes[node_id - 1], death);
     cluster_nodes_run(&cluster, 1000);
+}
+
+void checkpoint_metadata(int32_t node_id, const char *name, int64_t offset)
+{
+    struct stele_checkpoint checkpoint;
+    stele_checkpoint_init(&checkpoint, &cluster.process.mem);
+    assert_ok(stele_checkpoint_add(&checkpoint, STELE_METADATA_TOPIC_NAME, 0, offset));
+    assert_ok(stele_checkpoint_write(&checkpoint, sim_disk_vfs(cluster.nodes[node_id - 1].disk), "a", name));
+    stele_checkpoint_deinit(&checkpoint);
 }
 
 void cut(int32_t a, int32_t b, bool is_cut)

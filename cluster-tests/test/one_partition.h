@@ -45,6 +45,8 @@ enum stele_err alter(enum stele_subject_kind kind, const char *subject, const ch
 /** A metric of node_status; -1: it has none of that name. */
 int64_t metric(int32_t node_id, const char *name);
 void kill_node(int32_t node_id, enum sim_death death);
+/** Replaces the checkpoint `name` of the node's directory "a" by one that has only this offset of the metadata log. */
+void checkpoint_metadata(int32_t node_id, const char *name, int64_t offset);
 void cut(int32_t a, int32_t b, bool is_cut);
 
 #endif

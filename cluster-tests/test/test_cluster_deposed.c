@@ -1,5 +1,5 @@
 /* Errors that would reset a Kafka client wait for a second (node/kafka/kafka_deposed.h). Within it, the node can lose
- * the partition and lead it again. */
+ * the partition and lead it again, or lose it without being able to store that. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/cluster/cluster_kafka.h"
 #include "cluster-tests/test/one_partition.h"
@@ -96,8 +96,11 @@ static void move_the_lead(int32_t from, int32_t to)
     assert_int_equal(partition()->leader_id, to);
 }
 
-static int16_t error_of(int16_t (*request)(void), bool leads_again)
+enum meanwhile { KEEPS_THE_LEAD, LEADS_AGAIN, DEPOSED_WITH_A_FULL_DISK };
+
+static int16_t error_of(int16_t (*request)(void), enum meanwhile meanwhile)
 {
+    const struct sim_disk_fault full = {.err = STELE_NO_SPACE, .ops = SIM_DISK_BIT(SIM_DISK_WRITE), .is_lasting = true};
     begin(1, (const int[]){1, 2}, 2, "1");
     assert_ok(put(-1, RECORDS));
     request_error = request;
@@ -107,8 +110,11 @@ static int16_t error_of(int16_t (*request)(void), bool leads_again)
     while (!is_asking)
         cluster_nodes_run(&cluster, SECOND_US / 100);
     cluster_nodes_run(&cluster, SECOND_US / 10);
-    if (leads_again) {
+    if (meanwhile == DEPOSED_WITH_A_FULL_DISK)
+        sim_disk_arm(cluster.nodes[others[0] - 1].disk, 1, &full);
+    if (meanwhile != KEEPS_THE_LEAD)
         move_the_lead(others[0], others[1]);
+    if (meanwhile == LEADS_AGAIN) {
         assert_ok(put(-1, RECORDS));
         move_the_lead(others[1], others[0]);
     }
@@ -116,6 +122,7 @@ static int16_t error_of(int16_t (*request)(void), bool leads_again)
     while (!sim.is_done)
         cluster_nodes_run(&cluster, SECOND_US / 10);
     sim_client_deinit(&sim);
+    sim_disk_heal(cluster.nodes[others[0] - 1].disk);
     end();
     return error_code;
 }
@@ -123,15 +130,22 @@ static int16_t error_of(int16_t (*request)(void), bool leads_again)
 static void test_a_fetch_error_of_an_earlier_epoch_is_not_sent(void **state)
 {
     (void)state;
-    assert_int_equal(error_of(fetch_beyond_the_end, false), STELE_OFFSET_OUT_OF_RANGE);
-    assert_int_equal(error_of(fetch_beyond_the_end, true), STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(error_of(fetch_beyond_the_end, KEEPS_THE_LEAD), STELE_OFFSET_OUT_OF_RANGE);
+    assert_int_equal(error_of(fetch_beyond_the_end, LEADS_AGAIN), STELE_NOT_LEADER_OR_FOLLOWER);
 }
 
 static void test_a_sequence_error_of_an_earlier_epoch_is_not_sent(void **state)
 {
     (void)state;
-    assert_int_equal(error_of(produce_after_a_gap, false), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
-    assert_int_equal(error_of(produce_after_a_gap, true), STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(error_of(produce_after_a_gap, KEEPS_THE_LEAD), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(error_of(produce_after_a_gap, LEADS_AGAIN), STELE_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void test_a_leader_with_a_full_disk_sends_neither_error(void **state)
+{
+    (void)state;
+    assert_int_equal(error_of(produce_after_a_gap, DEPOSED_WITH_A_FULL_DISK), STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(error_of(fetch_beyond_the_end, DEPOSED_WITH_A_FULL_DISK), STELE_NOT_LEADER_OR_FOLLOWER);
 }
 
 static struct stele_produce_result produce_natively(int32_t sequence)
@@ -194,6 +208,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_fetch_error_of_an_earlier_epoch_is_not_sent),
         cmocka_unit_test(test_a_sequence_error_of_an_earlier_epoch_is_not_sent),
+        cmocka_unit_test(test_a_leader_with_a_full_disk_sends_neither_error),
         cmocka_unit_test(test_a_native_client_gets_no_epoch_with_these_errors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -439,18 +439,17 @@ static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
 }
 
 /* The victim's hole is at the end of its log, so it cannot tell that the follower's last epoch began only after it. */
-static void test_diverged_follower_repairs_the_end_of_an_elected_log(void **unused)
+static int64_t elect_a_log_that_ends_in_a_hole(const char *cleanup_policy)
 {
     const struct stele_partition_name name = {"t", 0};
     const struct stele_request elect = {
         .header.api = STELE_API_ELECT_LEADERS,
         .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
-    (void)unused;
-    set_up(2, 0);
     const int64_t shared = acknowledged;
     stop_node(victim);
     cluster_nodes_until(&cluster, is_led, "the follower leads");
     produce(2);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "cleanup.policy", cleanup_policy)); /* only now: they have no keys */
     sim_server_die(server(others[1]), SIM_DEATH_KILL);
     lose(SIM_LOSS_LAST_HALVED);
     sim_server_start(server(victim));
@@ -458,9 +457,29 @@ static void test_diverged_follower_repairs_the_end_of_an_elected_log(void **unus
     assert_ok(ask(&elect)->body.elect_leaders.results[0].err);
     cluster_nodes_until(&cluster, is_led_by_victim, "the damaged victim leads");
     assert_int_equal(stele_log_damage_end(replica(victim)->log, shared - 1), shared);
-    acknowledged = shared;
     sim_server_start(server(others[1]));
+    return shared;
+}
+
+static void test_diverged_follower_repairs_the_end_of_an_elected_log(void **unused)
+{
+    (void)unused;
+    set_up(2, 0);
+    acknowledged = elect_a_log_that_ends_in_a_hole("delete");
     expect_restored();
+    tear_down();
+}
+
+/* A truncation could make it discard its log, and with it the only copy of the hole's records. */
+static void test_diverged_follower_keeps_a_compacted_log(void **unused)
+{
+    (void)unused;
+    set_up(2, 0);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "min.compaction.lag.ms", "3600000"));
+    const int64_t shared = elect_a_log_that_ends_in_a_hole("compact");
+    cluster_nodes_run(&cluster, (int64_t)20 * SECOND_US);
+    assert_true(acknowledged > shared);
+    assert_true(holds_all(others[1]));
     tear_down();
 }
 
@@ -918,6 +937,7 @@ int main(void)
         cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),
         cmocka_unit_test(test_diverged_follower_repairs_the_end_of_an_elected_log),
+        cmocka_unit_test(test_diverged_follower_keeps_a_compacted_log),
         cmocka_unit_test(test_older_files_overlap_the_segments),
         cmocka_unit_test(test_interrupted_repair_becomes_durable),
         cmocka_unit_test(test_new_topic_ignores_checkpoints_of_a_removed_directory),

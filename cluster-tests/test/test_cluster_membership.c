@@ -2,6 +2,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/quorum/quorum_recovery.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -530,6 +531,23 @@ static void test_recovers_from_one_survivor(void **state)
     }
 }
 
+static void test_recovers_with_one_corrupt_checkpoint(void **state)
+{
+    static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_HIGH_WATERMARK_FILE, STELE_LOG_START_FILE};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        begin_with_records(0);
+        cluster_nodes_run(&cluster, 6 * (int64_t)SECOND_US); /* for the checkpoints */
+        const int64_t end_offset = stele_log_end_offset(control_of(1)->mlog.log);
+        kill_all(SIM_DEATH_KILL);
+        checkpoint_metadata(1, names[i], end_offset + 800);
+        assert_ok(recover(1).err);
+        start(1, ORIGINAL);
+        assert_serves_alone(1, RECORDS);
+        end();
+    }
+}
+
 static void test_reports_what_the_survivor_lacks(void **state)
 {
     (void)state;
@@ -890,6 +908,7 @@ int main(void)
         cmocka_unit_test(test_crash_during_growth),
         cmocka_unit_test(test_single_node_does_not_grow_beside_a_cluster),
         cmocka_unit_test(test_recovers_from_one_survivor),
+        cmocka_unit_test(test_recovers_with_one_corrupt_checkpoint),
         cmocka_unit_test(test_reports_what_the_survivor_lacks),
         cmocka_unit_test(test_old_nodes_are_fenced),
         cmocka_unit_test(test_interrupted_recovery),

@@ -82,15 +82,6 @@ static int64_t begin_import(void)
     return end_offset;
 }
 
-static void write_checkpoint(const char *name, int64_t offset)
-{
-    struct stele_checkpoint checkpoint;
-    stele_checkpoint_init(&checkpoint, &cluster.process.mem);
-    assert_ok(stele_checkpoint_add(&checkpoint, STELE_METADATA_TOPIC_NAME, 0, offset));
-    assert_ok(stele_checkpoint_write(&checkpoint, sim_disk_vfs(cluster.nodes[others[0] - 1].disk), "a", name));
-    stele_checkpoint_deinit(&checkpoint);
-}
-
 static bool does_node_start(void)
 {
     struct sim_server *node = &cluster.nodes[others[0] - 1];
@@ -104,7 +95,8 @@ static void test_one_corrupt_checkpoint_does_not_stop_an_import(void **state)
     static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_HIGH_WATERMARK_FILE, STELE_LOG_START_FILE};
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
-        write_checkpoint(names[i], begin_import() + 800);
+        const int64_t end_offset = begin_import();
+        checkpoint_metadata(others[0], names[i], end_offset + 800);
         assert_true(does_node_start());
         end();
     }
@@ -117,8 +109,8 @@ static void test_an_import_notices_a_lost_end(void **state)
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(removed); i++) {
         const int64_t end_offset = begin_import();
-        write_checkpoint(STELE_RECOVERY_POINT_FILE, end_offset + 1);
-        write_checkpoint(STELE_HIGH_WATERMARK_FILE, end_offset + 1);
+        checkpoint_metadata(others[0], STELE_RECOVERY_POINT_FILE, end_offset + 1);
+        checkpoint_metadata(others[0], STELE_HIGH_WATERMARK_FILE, end_offset + 1);
         if (removed[i] != NULL)
             sim_shorten_file(cluster.nodes[others[0] - 1].disk, removed[i], -1);
         assert_false(does_node_start());
