@@ -201,6 +201,9 @@ static void remove_voter(struct cluster_operator *self, const struct cluster_fau
         if (node->wants_wipe || node->is_gone || (node->is_wiped && !node->is_readmitted))
             return;
     }
+    /* The cluster would then know nothing of that node, and give its internal topics fewer than three replicas. */
+    if (cluster_skip(run, CLUSTER_SKIP_UNREGISTERED, run->plan.frame.is_strict && !run->nodes[fault->a].has_registered))
+        return;
     run->nodes[fault->a].is_removed = run->has_changed_voters = true;
     struct stele_result result = stele_quorum_remove(self->sim.client, fault->a + 1, NULL);
     log_voter(self, fault->a, "removed", &result);

@@ -263,6 +263,7 @@ struct cluster_node {
     bool is_removal_open; /* as a voter: it may still come */
     bool was_wiped_early; /* perhaps before it was one of the voters */
     bool is_removed;      /* as a voter, or may be */
+    bool has_registered;  /* in any life */
     int64_t wipes;
     bool may_be_readmitted, is_readmitted;      /* with the disk that it has now */
     bool has_served;                            /* in this life */

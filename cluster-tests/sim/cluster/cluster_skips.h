@@ -13,6 +13,7 @@
     S(OPERATOR_BUSY, "operator busy")                                                                                  \
     S(QUORUM, "wipe that the quorum would not survive")                                                                \
     S(BUDGET, "no room in the budget")                                                                                 \
+    S(UNREGISTERED, "removal of a voter that has never registered")                                                    \
     S(ONLY_STRICT, "only for strict runs")                                                                             \
     S(MIN_ISR, "file loss with min.insync.replicas=1")                                                                 \
     S(HIDDEN_LOSS, "loss after the last checkpoint")                                                                   \

@@ -215,6 +215,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
 {
     struct cluster_node *node = server->arg;
     cluster_watch_traced(node->run, node->number, event);
+    if (event->kind == STELE_TRACE_NODE_REGISTERED)
+        node->run->nodes[event->a - 1].has_registered = true;
     if (cluster_newcomers_may_lose(node->run, event->subject))
         return;
     bool is_metadata = event->subject != NULL && strstr(event->subject, "__cluster_metadata") != NULL;
