@@ -67,6 +67,7 @@ foreach(scenario
     "self-busy-operator 0 - 2"
     "self-late-unthrottle 0 - 2"
     "self-rot-below-the-start 0 - 2"
+    "self-unregistered-voter 0 - 2"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2|D11")
     string(REPLACE " " ";" scenario ${scenario})
