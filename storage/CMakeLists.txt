@@ -69,6 +69,7 @@ stele_module(storage
         log/log_recheck.c
         log/log_retry.c
         log/log_scrub.c
+        log/log_snapshot.c
         log/log_sums.c
         log/log_tiered.c
         log/log_time.c
@@ -173,6 +174,7 @@ stele_test(test/test_salvage.c DEPS stele_clean_world)
 stele_test(test/test_segment.c DEPS stele_storage_test_support)
 stele_test(test/test_set_aside.c DEPS stele_log_world)
 stele_test(test/test_foreign_files.c DEPS stele_log_world)
+stele_test(test/test_snapshot_foreign.c DEPS stele_log_world)
 stele_test(test/test_snapshot_sync.c DEPS stele_log_world)
 stele_test(test/test_swap.c DEPS stele_log_world)
 stele_test(test/test_txn_index.c DEPS stele_storage_test_support)

@@ -187,7 +187,11 @@ STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, 
 STELE_MUST_CHECK enum stele_err stele_log__sync_name(struct stele_vfs *vfs, const char *dir, const char *name);
 /** stele_sync_marked for a file of a segment. */
 STELE_MUST_CHECK enum stele_err stele_log__sync_file(const struct stele_log *log, struct stele_cached_file *cached);
-/** stele_producers_load_file for the log's snapshot at `offset`. */
+/** Compares the newest batch that `producers`, a loaded snapshot, names with the log. A batch that is deleted,
+ * compacted away or corrupt contradicts nothing. Errors: CORRUPT (the log has another batch there), IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log__check_snapshot(const struct stele_log *log,
+                                                          const struct stele_producers *producers);
+/** stele_producers_load_file for the log's snapshot at `offset`, and then that check. */
 STELE_MUST_CHECK enum stele_err stele_log__load_snapshot(const struct stele_log *log, struct stele_producers *producers,
                                                          int64_t offset);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */

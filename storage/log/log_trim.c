@@ -43,14 +43,6 @@ static enum stele_err see_name(void *arg, const char *name)
     return stele_vfs_remove_in(search->log->env->vfs, search->log->dir, name);
 }
 
-enum stele_err stele_log__load_snapshot(const struct stele_log *log, struct stele_producers *producers, int64_t offset)
-{
-    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
-    stele_segment_name(offset, ".snapshot", name);
-    enum stele_err err = stele_path_join(path, log->dir, name);
-    return err == STELE_OK ? stele_producers_load_file(producers, log->env->vfs, path, offset) : err;
-}
-
 void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
                              const struct stele_batch_header *header)
 {

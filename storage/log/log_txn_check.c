@@ -136,6 +136,12 @@ static enum stele_err see_batch(void *arg, const struct stele_scanned *batch)
                : STELE_OK;
 }
 
+static void discard_snapshot(struct replay *replay)
+{
+    stele_producers_clear(replay->producers, replay->base_offset);
+    replay->lacks_snapshot = !replay->is_first && STELE_GUARD(262);
+}
+
 static enum stele_err load_snapshot(struct stele_txn_check *check)
 {
     struct replay *replay = &check->replay;
@@ -143,10 +149,8 @@ static enum stele_err load_snapshot(struct stele_txn_check *check)
         stele_producers_load_file(replay->producers, check->env->vfs, check->snapshot_path, replay->base_offset);
     if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_NOT_FOUND)
         return err;
-    if (err != STELE_OK || (replay->is_compacted && stele_producers_first_unstable(replay->producers) >= 0)) {
-        stele_producers_clear(replay->producers, replay->base_offset);
-        replay->lacks_snapshot = !replay->is_first && STELE_GUARD(262);
-    }
+    if (err != STELE_OK || (replay->is_compacted && stele_producers_first_unstable(replay->producers) >= 0))
+        discard_snapshot(replay);
     return STELE_OK;
 }
 
@@ -400,6 +404,11 @@ static enum stele_err after_load(struct stele_log *log, struct stele_txn_check *
         check->is_done = true;
         return STELE_OK;
     }
+    const enum stele_err err = replay->has_opens ? STELE_OK : stele_log__check_snapshot(log, replay->producers);
+    if (err == STELE_CORRUPT)
+        discard_snapshot(replay);
+    else if (err != STELE_OK)
+        return stele_log__settle_read(log, err);
     if (replay->lacks_snapshot) {
         index->lacks_opens = true;
         drop_replay(check);
