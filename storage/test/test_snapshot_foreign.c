@@ -10,17 +10,19 @@ static int64_t ignored_snapshots(const struct log_world *w)
     return w->test.traces[STELE_TRACE_LOG_SNAPSHOT_BAD];
 }
 
-/* Copies the snapshot at `offset` of a log in which one transaction is open from offset 1 on. */
+/* Copies the snapshot at `offset` of a log that ends in one open transaction. Its last batch differs from that of
+ * fill() only in the sequence number (OURS), or only in the producer id (THEIRS). */
 static void copy_foreign(struct log_world *w, int64_t offset, int64_t producer_id)
 {
     const struct path path = world_file(offset, ".snapshot");
     uint8_t bytes[STELE_SNAPSHOT_HEADER_BYTES + STELE_SNAPSHOT_ENTRY_BYTES];
+    const int first_offset = producer_id == OURS ? 1 : 4;
     void *state = NULL;
     assert_int_equal(world_set_up(&state), 0);
     struct log_world *earlier = state;
     world_open(earlier);
-    world_append(earlier, 1, 0);
-    for (int sequence = 0; sequence < END - 1; sequence++)
+    world_append(earlier, first_offset, 0);
+    for (int sequence = 0; sequence < END - first_offset; sequence++)
         world_append_txn(earlier, producer_id, sequence);
     world_stop(earlier);
     assert_int_equal(sim_disk_peek(earlier->disk, path.text, bytes, sizeof(bytes), 0), sizeof(bytes));
