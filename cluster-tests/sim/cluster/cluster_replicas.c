@@ -31,6 +31,19 @@ static struct cluster_past *past_of(const struct look *look)
     return cluster_past_of(look->node, look->topic, look->of->key.number);
 }
 
+/* The replica's first batch at or after `offset`. A backup's files can bring back valid batches of an abandoned
+ * history. Where the node knows them as a corrupt range it does not serve them, so they count as lost files. */
+static bool find_batch(const struct look *look, struct cluster_log_place *place, int64_t offset,
+                       struct stele_batch_header *out_header)
+{
+    const struct stele_log *log = look->of->log;
+    while (look->replica->files == CLUSTER_FILES_REFILLING && stele_log_damage_end(log, offset) > offset) {
+        offset = stele_log_damage_end(log, offset);
+        place->is_known = false; /* the backup's segment may reach past the start of the next one */
+    }
+    return cluster_log_find(look->node->server.disk, stele_log_dir(log), place, offset, out_header);
+}
+
 /* Rot that nobody has read yet: it is no other batch that lies there. What its checksum does not cover may have rotted
  * too. `place` is of the header; NULL: nothing was found. */
 static bool is_rotten(const struct look *look, const struct cluster_log_place *place,
@@ -94,8 +107,7 @@ static void verify(struct look *look, int64_t to, const char *rule)
             replica->checked_to = known == NULL ? to : known->base_offset;
             continue;
         }
-        bool is_there = cluster_log_find(look->node->server.disk, stele_log_dir(look->of->log), &replica->place,
-                                         replica->checked_to, &header);
+        bool is_there = find_batch(look, &replica->place, replica->checked_to, &header);
         if (known->base_offset < cleaned_to) { /* gaps_below is inside this batch */
             replica->checked_to = known->end_offset;
             continue;
@@ -162,7 +174,7 @@ static void lose_what_is_not_there(struct look *look)
             at = known->base_offset;
             continue;
         }
-        bool is_there = cluster_log_find(look->node->server.disk, stele_log_dir(look->of->log), &place, at, &header);
+        bool is_there = find_batch(look, &place, at, &header);
         const bool is_cleaned = is_there && at < cluster_gaps_below(look->topic, look->of->log);
         if (is_cleaned && header.base_offset > at) {
             known = cluster_book_batch(look->partition, header.base_offset);
@@ -213,8 +225,9 @@ static uint8_t *read_from(struct sim_disk *disk, const struct look *look, struct
         offset < look->partition->salvaged_to ||
         (look->partition->was_forced &&
          offset < stele_max_i64(cluster_gaps_below(look->topic, look->of->log), look->partition->lost_gaps_below));
-    bool is_there = cluster_log_find(disk, dir, place, offset, &out->header) &&
-                    (out->header.base_offset <= offset || out->is_cleaned);
+    const bool is_found = disk == look->node->server.disk ? find_batch(look, place, offset, &out->header)
+                                                          : cluster_log_find(disk, dir, place, offset, &out->header);
+    const bool is_there = is_found && (out->header.base_offset <= offset || out->is_cleaned);
     return is_there ? cluster_log_batch(disk, dir, place, &out->header, &out->count) : NULL;
 }
 
