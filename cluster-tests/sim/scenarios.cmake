@@ -64,6 +64,7 @@ foreach(scenario
     "s85-forgotten-connections 1558 L13 1"
     "s100-journal 3014 REPLICA_INCOMPLETE|D5|D11 2"
     "s101-new-directory-full 0 - 2"
+    "self-abandoned-backup 0 - 3"
     "self-busy-operator 0 - 2"
     "self-late-unthrottle 0 - 2"
     "self-rot-below-the-start 0 - 2"
