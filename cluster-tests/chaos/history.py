@@ -299,8 +299,9 @@ class Reader:
         with self._path.open("rb") as file:
             file.seek(self._position)
             for line in file:
-                if line.endswith(b"\n"):
-                    self._position += len(line)
-                    fields = json.loads(line)
-                    events.append(EVENT_TYPES[fields.pop("type")](**fields))
+                if not line.endswith(b"\n"):
+                    break  # Its rest may arrive meanwhile, and would be read as a line of its own.
+                self._position += len(line)
+                fields = json.loads(line)
+                events.append(EVENT_TYPES[fields.pop("type")](**fields))
         return events

@@ -1,5 +1,6 @@
 """Plants each kind of anomaly in a correct history, and the legal surprises that resemble one. Needs no node."""
 
+import io
 import itertools
 import random
 import tempfile
@@ -7,6 +8,7 @@ import unittest
 from dataclasses import replace
 from html.parser import HTMLParser
 from pathlib import Path
+from unittest import mock
 
 import gaps
 import report
@@ -270,6 +272,21 @@ class History(unittest.TestCase):
             self.assertEqual(reader.read(), correct()[:-1])
             path.write_bytes(data)
             self.assertEqual(reader.read(), correct()[-1:])
+
+    def test_a_line_may_end_during_a_read(self) -> None:
+        data = encode(correct())
+
+        class GrowsAtItsEnd(io.BytesIO):
+            def __next__(self) -> bytes:
+                line = super().__next__()
+                if not line.endswith(b"\n"):
+                    self.write(data[-5:])
+                    self.seek(-5, io.SEEK_END)
+                return line
+
+        reader = Reader(Path("history"))
+        with mock.patch.object(Path, "open", side_effect=[GrowsAtItsEnd(data[:-5]), io.BytesIO(data)]):
+            self.assertEqual(reader.read() + reader.read(), correct())
 
 
 class Schedule(unittest.TestCase):
