@@ -886,17 +886,33 @@ static void test_files_are_lost_during_a_failed_restart(void **unused)
     tear_down();
 }
 
+static void remove_manifests(void)
+{
+    sim_shorten_file(server(victim)->disk, "a/" STELE_MANIFEST_FILE, -1);
+    sim_shorten_file(server(victim)->disk, "a/" STELE_MANIFEST_COPY_FILE, -1);
+}
+
+/* Corrupts the victim's batch at `offset`, and returns the epoch that it had. Both epochs are below 256. */
+static int32_t replace_epoch(int64_t offset, int32_t epoch)
+{
+    struct cluster_log_place place = {.is_known = false};
+    struct stele_batch_header header;
+    struct sim_disk *disk = server(victim)->disk;
+    char path[STELE_PATH_BYTES + 32];
+    assert_true(cluster_log_find(disk, victim_dir, &place, offset, &header));
+    (void)snprintf(path, sizeof(path), "%s/%020lld.log", victim_dir, (long long)place.segment_base);
+    const uint8_t mask = (uint8_t)(header.partition_leader_epoch ^ epoch);
+    assert_ok(sim_disk_flip(disk, path, place.at + STELE_BATCH_POS_MAGIC - 1, mask));
+    return header.partition_leader_epoch;
+}
+
 /* The follower's last batch claims the leader's next epoch, and only the replica checkpoint knows better. */
 static void test_an_import_notices_a_raised_epoch(void **unused)
 {
     (void)unused;
-    struct cluster_log_place place = {.is_known = false};
-    struct stele_batch_header header;
-    char path[STELE_PATH_BYTES + 32];
     set_up(3, 1);
     cluster_nodes_run(&cluster, CHECKPOINT_US);
     const int64_t last_base = acknowledged - BATCH_RECORDS;
-    struct sim_disk *disk = server(victim)->disk;
     kill_node(victim, SIM_DEATH_KILL);
     stop_node(others[0]);
     sim_server_start(server(others[0]));
@@ -904,18 +920,77 @@ static void test_an_import_notices_a_raised_epoch(void **unused)
     const int32_t epoch = partition()->leader_epoch;
     produce(1);
 
-    assert_true(cluster_log_find(disk, victim_dir, &place, last_base, &header));
-    const int32_t true_epoch = header.partition_leader_epoch;
+    const int32_t true_epoch = replace_epoch(last_base, epoch);
     assert_true(true_epoch < epoch);
-    (void)snprintf(path, sizeof(path), "%s/%020lld.log", victim_dir, (long long)place.segment_base);
-    assert_ok(sim_disk_flip(disk, path, place.at + STELE_BATCH_POS_MAGIC - 1, (uint8_t)(true_epoch ^ epoch)));
-    sim_shorten_file(disk, "a/" STELE_MANIFEST_FILE, -1);
-    sim_shorten_file(disk, "a/" STELE_MANIFEST_COPY_FILE, -1);
+    remove_manifests();
     cluster_nodes_start(&cluster);
     expect_restored();
-    place.is_known = false;
-    assert_true(cluster_log_find(disk, victim_dir, &place, last_base, &header));
-    assert_int_equal(header.partition_leader_epoch, true_epoch);
+    assert_int_equal(epoch_in_files(victim, last_base), true_epoch);
+    tear_down();
+}
+
+/* A later batch has the true epoch, so the leader finds nothing to truncate. */
+static void test_an_import_notices_a_lowered_epoch(void **unused)
+{
+    (void)unused;
+    set_up(3, 1);
+    const int32_t first_epoch = partition()->leader_epoch;
+    stop_node(others[0]);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_restored, "the former leader is back");
+    const int64_t base = acknowledged;
+    produce(1);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    produce(1);
+    kill_node(victim, SIM_DEATH_KILL);
+
+    const int32_t true_epoch = replace_epoch(base, first_epoch);
+    assert_true(true_epoch > first_epoch);
+    remove_manifests();
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_int_equal(epoch_in_files(victim, base), true_epoch);
+    tear_down();
+}
+
+static void kill_all_and_lose_the_extents(void)
+{
+    set_up(3, 0);
+    leave_one_behind();
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    kill_all(SIM_DEATH_KILL);
+    remove_manifests();
+    sim_shorten_file(server(victim)->disk, "a/" STELE_REPLICA_CHECKPOINT_FILE, 10);
+}
+
+/* The boot is the same, so the controller keeps the victim in the ELR unless the victim reports a loss. */
+static void test_a_truncation_without_a_manifest_is_a_loss(void **unused)
+{
+    (void)unused;
+    for (int kind = 0; kind < 3; kind++) {
+        kill_all_and_lose_the_extents();
+        if (kind == 0)
+            lose(SIM_LOSS_MIDDLE_SEGMENT);
+        else if (kind == 1)
+            lose(SIM_LOSS_LAST_HALVED);
+        else
+            (void)replace_epoch(acknowledged - 2 * (int64_t)BATCH_RECORDS, 100);
+        expect_wait_for_controller();
+        expect_restored();
+        tear_down();
+    }
+}
+
+static void test_an_intact_log_without_a_manifest_leads(void **unused)
+{
+    (void)unused;
+    kill_all_and_lose_the_extents();
+    sim_server_start(server(victim));
+    sim_server_start(server(others[1]));
+    cluster_nodes_until(&cluster, is_led_by_victim, "the victim leads");
+    assert_int_equal(incomplete_reports, 0);
+    cluster_nodes_start(&cluster);
+    expect_restored();
     tear_down();
 }
 
@@ -948,6 +1023,9 @@ int main(void)
         cmocka_unit_test(test_lost_manifest_is_written_at_once),
         cmocka_unit_test(test_files_are_lost_during_a_failed_restart),
         cmocka_unit_test(test_an_import_notices_a_raised_epoch),
+        cmocka_unit_test(test_an_import_notices_a_lowered_epoch),
+        cmocka_unit_test(test_a_truncation_without_a_manifest_is_a_loss),
+        cmocka_unit_test(test_an_intact_log_without_a_manifest_leads),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

@@ -15,6 +15,8 @@ enum {
     GUARD_LOST_JOURNAL_IS_REPORTED = 3054,
     GUARD_FAILED_RESTART_KEEPS_EVIDENCE = 3440,
     GUARD_IMPORTED_EPOCH_IS_CHECKED = 3441,
+    GUARD_UNRECORDED_TRUNCATION_IS_INCOMPLETE = 3462,
+    GUARD_LOWERED_EPOCH_IS_CHECKED = 3463,
 };
 enum { CAUSE_BYTES = 160 };
 
@@ -54,6 +56,13 @@ static bool was_cut_at_a_hole(const struct stele_partition *partition)
            (partition->opening.has_kept_cache && report->cut_offset >= 0 && report->segments_deleted > 0);
 }
 
+/* With no record of how far the log reached, a corrupt committed batch looks like a torn tail. */
+static bool was_cut_without_a_record(const struct stele_partition *partition)
+{
+    return partition->opening.has_lost_extent && partition->opening.report.cut_offset >= 0 &&
+           STELE_GUARD(GUARD_UNRECORDED_TRUNCATION_IS_INCOMPLETE);
+}
+
 /* False if the log reaches as far as it did. Otherwise `cause` says how it falls short. */
 static bool falls_short(const struct stele_partition *partition, char cause[CAUSE_BYTES])
 {
@@ -80,6 +89,11 @@ static bool falls_short(const struct stele_partition *partition, char cause[CAUS
     else if (partition->open.is_replicated && was_cut_at_a_hole(partition))
         (void)snprintf(cause, CAUSE_BYTES, "it was truncated at offset %lld, where records were missing or corrupt",
                        (long long)partition->opening.report.cut_offset);
+    else if (partition->open.is_replicated && was_cut_without_a_record(partition))
+        (void)snprintf(
+            cause, CAUSE_BYTES,
+            "it was truncated at offset %lld, and without a manifest that may have removed committed records",
+            (long long)partition->opening.report.cut_offset);
     else
         return false;
     return true;
@@ -98,8 +112,16 @@ static void forget_old_log(struct stele_partition *partition)
     partition->quarantine.distrusts_history = false;
 }
 
-/* Only an unclean election gives a committed offset to a later epoch. A lower epoch makes the leader truncate this
- * replica, but a higher one can pass for an epoch of the leader. */
+/* Only an unclean election gives a committed offset to another epoch. The leader compares just the last epoch of this
+ * replica, and truncates it if that is lower than the recorded one. */
+static bool has_epoch_that_may_pass(const struct stele_log *log, int64_t offset, int32_t recorded)
+{
+    const struct stele_epoch_cache *epochs = stele_log_epochs(log);
+    const int32_t epoch = stele_epoch_cache_epoch_at(epochs, offset);
+    return epoch > recorded || (epoch < recorded && stele_epoch_cache_latest(epochs) >= recorded &&
+                                STELE_GUARD(GUARD_LOWERED_EPOCH_IS_CHECKED));
+}
+
 void stele_integrity_check_imported_epoch(struct stele_partition *partition)
 {
     const struct stele_log_extent *expected = &partition->open.expected;
@@ -111,8 +133,7 @@ void stele_integrity_check_imported_epoch(struct stele_partition *partition)
     /* A gap belongs to whichever epoch is next to it. */
     const int64_t gaps_below = stele_max_i64(expected->gaps_below, stele_log_compaction(log)->gaps_below);
     if (last < stele_max_i64(gaps_below, stele_log_start_offset(log)) || stele_partition__has_hole(partition) ||
-        stele_epoch_cache_epoch_at(stele_log_epochs(log), last) <= expected->epoch ||
-        !STELE_GUARD(GUARD_IMPORTED_EPOCH_IS_CHECKED))
+        !has_epoch_that_may_pass(log, last, expected->epoch) || !STELE_GUARD(GUARD_IMPORTED_EPOCH_IS_CHECKED))
         return;
     int at = stele_log_segment_count(log) - 1;
     while (at > 0 && stele_log_segment(log, at)->base_offset > last)

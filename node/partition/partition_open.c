@@ -176,7 +176,7 @@ static void serve(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
     partition->open.written_end = 0;
-    partition->opening.has_kept_cache = false;
+    partition->opening.has_kept_cache = partition->opening.has_lost_extent = false;
     stele_partition__set_state(partition, STELE_PARTITION_OPEN);
     shard->is_changed = true;
     stele_partition__name(partition);
@@ -346,6 +346,7 @@ void stele_partition__begin_opening(struct stele_partition *partition, const str
         (void)stele_error_set(&opening->error, STELE_OFFLINE, "%s", setup->why_offline);
     opening->is_unmade = setup->is_unmade;
     opening->has_kept_cache = setup->has_kept_cache;
+    opening->has_lost_extent = setup->has_lost_extent;
     stele_list_init(&opening->link);
     stele_timer_init(&opening->timer, retry_fired);
     partition->mailbox.open_task.run = open_arrived;

@@ -84,13 +84,19 @@ static enum stele_err remove_outdated(struct stele_log_dirs *dirs, int at)
 
 enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int at, struct stele_error *error)
 {
-    const struct stele_log_dir *dir = &dirs->dirs[at];
+    struct stele_log_dir *dir = &dirs->dirs[at];
     enum stele_err err = STELE_OK;
+    dir->has_lost_extents = dir->served_epoch > 0 && dir->manifest.generation == 0 && !dirs->has_replica_checkpoint;
     if (dir->has_outdated_manifest)
         err = remove_outdated(dirs, at);
     else if (dir->manifest.generation > 0 && STELE_GUARD(606))
         err = stele_manifest_sync(dirs->env, dir->path, &dir->files);
     return err == STELE_OK ? err : stele_log_dirs__file_error(dir, STELE_MANIFEST_FILE, err, error);
+}
+
+bool stele_log_dirs_has_lost_extents(const struct stele_log_dirs *dirs, int dir)
+{
+    return dirs->dirs[dir].has_lost_extents;
 }
 
 bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_log *found)
