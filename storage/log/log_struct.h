@@ -199,6 +199,17 @@ STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *l
 /** stele_producers_enter_epoch for a replayed batch, unless the epoch index shows that its epoch is corrupt. */
 void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
                              const struct stele_batch_header *header);
+/** Where a replay of producers is within one segment. */
+struct stele_replay_place {
+    int at;               /* the segment */
+    int64_t start_offset; /* of the log; offsets below it may be missing */
+    int64_t next_offset;  /* after the last batch that was in its place */
+    bool has_skipped;     /* an invalid batch has followed that one */
+};
+/** Moves `place` past a batch with a valid CRC. False: its base offset, which no CRC covers, does not fit. The caller
+ * skips it as it would a corrupt batch. */
+bool stele_log__replay_advance(const struct stele_log *log, struct stele_replay_place *place,
+                               const struct stele_batch_header *header);
 /** Call before a replay goes on at `offset`, with a batch or at its end. Batches below `start_offset` may be missing
  * without being damage. If the replay has passed over some, `producers` begins again at `offset`: it may lack their
  * sequences and markers. */

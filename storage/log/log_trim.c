@@ -10,6 +10,7 @@
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_warm.h"
 #include "storage/log/retention.h"
+#include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 
 #include <stdio.h>
@@ -21,6 +22,7 @@ enum {
     GUARD_TRUNCATION_ENDS_LEASE = 3017,
     GUARD_FIRST_SEGMENT_GOES_LAST = 3407,
     GUARD_ACTIVE_SEGMENT_MAY_BE_CLEANED = 3446,
+    GUARD_REPLAY_CHECKS_BASE_OFFSETS = 3464,
 };
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
@@ -50,6 +52,19 @@ void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers
         stele_producers_enter_epoch(producers, header->partition_leader_epoch);
 }
 
+bool stele_log__replay_advance(const struct stele_log *log, struct stele_replay_place *place,
+                               const struct stele_batch_header *header)
+{
+    const int64_t gaps_below = stele_max_i64(log->compaction.state.gaps_below, place->start_offset);
+    const struct stele_batch_order order = {place->next_offset, place->has_skipped ? INT64_MAX : gaps_below, -1};
+    const int64_t bound = place->at + 1 < log->segment_count ? log->segments[place->at + 1]->base_offset : INT64_MAX;
+    place->has_skipped = (stele_batch_place(&order, header) != STELE_BATCH_FOLLOWS || header->base_offset >= bound) &&
+                         STELE_GUARD(GUARD_REPLAY_CHECKS_BASE_OFFSETS);
+    if (!place->has_skipped)
+        place->next_offset = stele_batch_last_offset(header) + 1;
+    return !place->has_skipped;
+}
+
 void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers *producers, int64_t start_offset,
                              int64_t offset)
 {
@@ -74,16 +89,16 @@ static enum stele_err apply_scanned(struct stele_log *log, const struct stele_sc
     return err;
 }
 
-/* The state is wrong without the batch at the scan's position, so that becomes damage. The replay goes on behind it.
- * If it is among deleted records, the open transactions are too, and may have lost their markers with it. */
-static enum stele_err skip_corrupt(struct stele_log *log, struct stele_scan *scan, int at)
+/* The state is wrong without the batch at `pos`, so that becomes damage. If it is among deleted records, the open
+ * transactions are too, and may have lost their markers with it. */
+static enum stele_err note_skipped(struct stele_log *log, int at, int64_t pos)
 {
-    const enum stele_err err = STELE_GUARD(265) ? stele_log__examine(log, at, scan->pos, scan->pos) : STELE_OK;
+    const enum stele_err err = STELE_GUARD(265) ? stele_log__examine(log, at, pos, pos) : STELE_OK;
     if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
         return err;
     if (stele_producers_map_end(log->producers) < log->log_start_offset)
         stele_producers_clear(log->producers, log->log_start_offset);
-    return stele_scan_resync(scan, log->segments[at]->base_offset);
+    return STELE_OK;
 }
 
 static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int at, int64_t pos, int64_t to)
@@ -91,6 +106,10 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int
     struct stele_segment *seg = log->segments[at];
     struct stele_file *file = NULL;
     struct stele_scanned batch;
+    struct stele_replay_place place = {.at = at,
+                                       .start_offset = log->log_start_offset,
+                                       .next_offset =
+                                           pos > 0 ? stele_producers_map_end(log->producers) : seg->base_offset};
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
         return err;
@@ -98,7 +117,14 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int
     while (err == STELE_OK) {
         err = stele_scan_next(scan, &batch);
         if (err == STELE_CORRUPT) {
-            err = skip_corrupt(log, scan, at);
+            place.has_skipped = true;
+            err = note_skipped(log, at, scan->pos);
+            if (err == STELE_OK)
+                err = stele_scan_resync(scan, seg->base_offset);
+            continue;
+        }
+        if (err == STELE_OK && place.next_offset < to && !stele_log__replay_advance(log, &place, &batch.header)) {
+            err = note_skipped(log, at, batch.pos);
             continue;
         }
         if (err != STELE_OK || batch.header.base_offset >= to)

@@ -87,11 +87,21 @@ enum stele_err stele_recovery_drop_snapshot(struct stele_recovery *rec, int inde
                                 "a producer snapshot cannot be deleted");
 }
 
+static void note_skipped(struct stele_recovery *rec, const struct stele_segment *seg, int64_t pos)
+{
+    if (rec->skipped_pos >= 0)
+        return;
+    rec->skipped_base = seg->base_offset;
+    rec->skipped_pos = pos;
+}
+
 /* Applies the batches of one segment that lie in [map end, target). It goes on behind an invalid batch, and notes
  * where the first one is. */
-static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_producers *producers,
-                                     const struct stele_segment *seg, int64_t target)
+static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_producers *producers, int at,
+                                     int64_t target)
 {
+    const struct stele_segment *seg = rec->log->segments[at];
+    struct stele_replay_place place = {.at = at, .start_offset = rec->start, .next_offset = seg->base_offset};
     struct stele_file *file = NULL;
     struct stele_scanned batch;
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
@@ -99,13 +109,18 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
         return err;
     err = stele_scan_start(&rec->scan, file, 0, seg->bytes);
     while (err == STELE_OK) {
+        const int64_t pos = rec->scan.pos;
         err = stele_segment_scan_next(seg, &rec->scan, &batch);
         if (err == STELE_CORRUPT) {
-            if (rec->skipped_pos < 0) {
-                rec->skipped_base = seg->base_offset;
-                rec->skipped_pos = rec->scan.pos;
-            }
+            place.has_skipped = true;
+            note_skipped(rec, seg, rec->scan.pos);
             err = stele_scan_resync(&rec->scan, seg->base_offset);
+            continue;
+        }
+        place.has_skipped |= err == STELE_OK && batch.pos != pos; /* known damage */
+        if (err == STELE_OK && place.next_offset < target &&
+            !stele_log__replay_advance(rec->log, &place, &batch.header)) {
+            note_skipped(rec, seg, batch.pos);
             continue;
         }
         if (err != STELE_OK || batch.header.base_offset >= target)
@@ -153,7 +168,7 @@ enum stele_err stele_recovery_state_at(struct stele_recovery *rec, struct stele_
         struct stele_segment *seg = rec->log->segments[at];
         if (seg->base_offset >= target)
             break;
-        err = replay_segment(rec, producers, seg, target);
+        err = replay_segment(rec, producers, at, target);
         if (err != STELE_OK)
             return stele_recovery_check(rec, err, seg, "it cannot be read");
     }

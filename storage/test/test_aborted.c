@@ -329,6 +329,62 @@ static void a_truncation_does_not_replay_past_corruption_unnoticed(void **state)
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 4);
 }
 
+static void move_batch(struct log_world *w, int64_t offset, int64_t base_offset)
+{
+    struct stele_segment *seg = stele_log_segment(w->log, 0);
+    struct stele_batch_header header;
+    int64_t pos = 0;
+    assert_ok(stele_segment_find(seg, offset, &pos, &header));
+    assert_ok(sim_disk_flip(w->disk, world_file(0, ".log").text, pos + 7, (uint8_t)(offset ^ base_offset)));
+}
+
+/* The batch at 3 claims another offset. A replay that believed it would miss the marker at 4, or take it too early. */
+static void replay_past_a_moved_batch(struct clean_world *c, int64_t base_offset, bool truncates)
+{
+    c->w.open.config.index_interval_bytes = 1;
+    clean_configure(c);
+    clean_write(c, truncates ? "x x 3:a y 3+ z z z z z" : "x x 3:a y 3+ z z z z | z");
+    if (truncates) {
+        move_batch(&c->w, 3, base_offset);
+        assert_ok(stele_log_truncate(c->w.log, 9));
+    } else {
+        commit_all(&c->w);
+        move_batch(&c->w, 3, base_offset);
+        world_stop(&c->w);
+        world_delete(&c->w, world_file(9, ".snapshot"));
+        world_delete(&c->w, world_file(10, ".snapshot"));
+        world_open(&c->w);
+    }
+    stele_log_set_high_watermark(c->w.log, 9);
+    assert_int_equal(stele_log_damage_offset(c->w.log), 3);
+    assert_true(stele_log_last_stable_offset(c->w.log) >= 9);
+}
+
+static void a_start_notices_a_base_offset_past_the_end(void **state)
+{
+    replay_past_a_moved_batch(*state, 100, false);
+}
+
+static void a_start_notices_a_raised_base_offset(void **state)
+{
+    replay_past_a_moved_batch(*state, 6, false);
+}
+
+static void a_start_notices_a_lowered_base_offset(void **state)
+{
+    replay_past_a_moved_batch(*state, 1, false);
+}
+
+static void a_truncation_notices_a_base_offset_past_the_end(void **state)
+{
+    replay_past_a_moved_batch(*state, 100, true);
+}
+
+static void a_truncation_notices_a_raised_base_offset(void **state)
+{
+    replay_past_a_moved_batch(*state, 6, true);
+}
+
 /* The log start offset is checkpointed only now and then. */
 static void a_deleted_transaction_stays_aborted_when_the_start_falls_back(void **state)
 {
@@ -720,6 +776,11 @@ int main(void)
         CASE(a_corrupt_first_batch_hides_no_abort),
         CASE(a_start_does_not_replay_past_corruption_unnoticed),
         CASE(a_truncation_does_not_replay_past_corruption_unnoticed),
+        CASE(a_start_notices_a_base_offset_past_the_end),
+        CASE(a_start_notices_a_raised_base_offset),
+        CASE(a_start_notices_a_lowered_base_offset),
+        CASE(a_truncation_notices_a_base_offset_past_the_end),
+        CASE(a_truncation_notices_a_raised_base_offset),
         CASE(a_deleted_transaction_stays_aborted_when_the_start_falls_back),
         CASE(a_deleted_transaction_does_not_block_a_follower),
         CASE(a_start_remembers_the_producers_of_deleted_records),
