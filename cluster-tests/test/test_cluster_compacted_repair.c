@@ -342,6 +342,38 @@ static void test_tombstones_are_gone(void **unused)
     }
 }
 
+static void remove_from_victim(const char *dir, const char *name)
+{
+    char path[STELE_PATH_BYTES];
+    assert_ok(stele_path_join(path, dir, name));
+    sim_shorten_file(server(victim)->disk, path, -1);
+}
+
+/* Every file that tells of the cleaning is gone, so only the gaps themselves do. An intact log is left alone. */
+static void test_state_is_lost_with_the_manifests(void **unused)
+{
+    (void)unused;
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        set_up(3);
+        remove_all_tombstones();
+        stop_victim();
+        const char dir[] = {victim_dir[0], 0};
+        remove_from_victim(dir, STELE_MANIFEST_FILE);
+        remove_from_victim(dir, STELE_MANIFEST_COPY_FILE);
+        remove_from_victim("a", STELE_REPLICA_CHECKPOINT_FILE);
+        if (is_lost) {
+            remove_from_victim(victim_dir, STELE_COMPACTION_FILE);
+            remove_from_victim(victim_dir, STELE_LOG_STATE_FILE);
+        }
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, is_whole, "the victim is back in the ISR");
+        assert_int_equal(traced[STELE_TRACE_REPLICA_INCOMPLETE] > 0, is_lost);
+        assert_true(state_of(victim)->tombstone_horizon > last_tombstone);
+        expect_latest(victim);
+        end();
+    }
+}
+
 static void test_peer_is_less_cleaned(void **unused)
 {
     (void)unused;
@@ -639,6 +671,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tombstones_are_gone),
+        cmocka_unit_test(test_state_is_lost_with_the_manifests),
         cmocka_unit_test(test_peer_is_less_cleaned),
         cmocka_unit_test(test_peer_is_more_cleaned),
         cmocka_unit_test(test_damage_above_the_gaps_keeps_the_cleaned_range),

@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+enum { GUARD_UNRECORDED_COMPACTION_IS_SCANNED = 3465 };
 enum { OPEN_RETRY_MS = 500, REPEATS_MAX = 20 };
 
 static void open_next(struct stele_shard *shard);
@@ -342,6 +343,9 @@ void stele_partition__begin_opening(struct stele_partition *partition, const str
                                                   stele_max_i64(setup->high_watermark, setup->expected.high_watermark)};
     if (setup->has_kept_cache && setup->state.replicas.count == 1) /* otherwise a lost tail is fetched again */
         partition->open.written_end = setup->expected.high_watermark;
+    /* Nothing tells whether the compaction state is current, but a scan finds the gaps that it does not list. */
+    partition->open.is_suspect = setup->has_lost_extent && setup->config.cleanup_compact &&
+                                 setup->state.replicas.count > 1 && STELE_GUARD(GUARD_UNRECORDED_COMPACTION_IS_SCANNED);
     if (setup->why_offline != NULL)
         (void)stele_error_set(&opening->error, STELE_OFFLINE, "%s", setup->why_offline);
     opening->is_unmade = setup->is_unmade;
