@@ -353,14 +353,21 @@ static void remove_from_victim(const char *dir, const char *name)
 static void test_state_is_lost_with_the_manifests(void **unused)
 {
     (void)unused;
-    for (int is_lost = 0; is_lost < 2; is_lost++) {
+    for (int i = 0; i < 4; i++) {
+        const bool is_lost = i % 2 == 1, has_older_checkpoint = i >= 2;
         set_up(3);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        struct sim_disk *before = sim_disk_copy(server(victim)->disk);
         remove_all_tombstones();
         stop_victim();
         const char dir[] = {victim_dir[0], 0};
         remove_from_victim(dir, STELE_MANIFEST_FILE);
         remove_from_victim(dir, STELE_MANIFEST_COPY_FILE);
-        remove_from_victim("a", STELE_REPLICA_CHECKPOINT_FILE);
+        if (has_older_checkpoint)
+            sim_restore_file(server(victim)->disk, "a/" STELE_REPLICA_CHECKPOINT_FILE, before);
+        else
+            remove_from_victim("a", STELE_REPLICA_CHECKPOINT_FILE);
+        sim_disk_free(before);
         if (is_lost) {
             remove_from_victim(victim_dir, STELE_COMPACTION_FILE);
             remove_from_victim(victim_dir, STELE_LOG_STATE_FILE);

@@ -81,8 +81,8 @@ static void take_recorded(const struct stele_broker *broker, struct stele_partit
     setup->has_kept_cache = !stele_uuid_is_zero(&recorded->cache_id) &&
                             stele_uuid_equal(&recorded->cache_id, &broker->node->options.boot_id) &&
                             !stele_log_dirs_has_failed_sync(broker->node->log_dirs);
-    setup->has_lost_extent = broker->mlog->image.level >= STELE_FEATURE_REPLICA_EVIDENCE && setup->dir >= 0 &&
-                             stele_log_dirs_has_lost_extents(broker->node->log_dirs, setup->dir);
+    setup->has_lost_manifest = broker->mlog->image.level >= STELE_FEATURE_REPLICA_EVIDENCE && setup->dir >= 0 &&
+                               stele_log_dirs_has_lost_manifest(broker->node->log_dirs, setup->dir);
 }
 
 enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local *local, const char *topic,

@@ -49,7 +49,7 @@ struct stele_partition_setup {
     int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints */
     bool must_exist;                                          /* this node had created its log before it started */
     bool has_kept_cache;                   /* the page cache has survived since `expected` was recorded */
-    bool has_lost_extent;                  /* the files that recorded `expected` are gone */
+    bool has_lost_manifest;                /* of its log directory; `expected` may still be known */
     struct stele_log_extent expected;      /* of the manifest */
     const struct stele_log_layout *layout; /* the same; it outlives the partition. NULL: none */
 };

@@ -59,8 +59,8 @@ static bool was_cut_at_a_hole(const struct stele_partition *partition)
 /* With no record of how far the log reached, a corrupt committed batch looks like a torn tail. */
 static bool was_cut_without_a_record(const struct stele_partition *partition)
 {
-    return partition->opening.has_lost_extent && partition->opening.report.cut_offset >= 0 &&
-           STELE_GUARD(GUARD_UNRECORDED_TRUNCATION_IS_INCOMPLETE);
+    return partition->opening.has_lost_manifest && !partition->open.expected.is_known &&
+           partition->opening.report.cut_offset >= 0 && STELE_GUARD(GUARD_UNRECORDED_TRUNCATION_IS_INCOMPLETE);
 }
 
 /* False if the log reaches as far as it did. Otherwise `cause` says how it falls short. */

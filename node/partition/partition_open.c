@@ -177,7 +177,7 @@ static void serve(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
     partition->open.written_end = 0;
-    partition->opening.has_kept_cache = partition->opening.has_lost_extent = false;
+    partition->opening.has_kept_cache = partition->opening.has_lost_manifest = false;
     stele_partition__set_state(partition, STELE_PARTITION_OPEN);
     shard->is_changed = true;
     stele_partition__name(partition);
@@ -344,13 +344,13 @@ void stele_partition__begin_opening(struct stele_partition *partition, const str
     if (setup->has_kept_cache && setup->state.replicas.count == 1) /* otherwise a lost tail is fetched again */
         partition->open.written_end = setup->expected.high_watermark;
     /* Nothing tells whether the compaction state is current, but a scan finds the gaps that it does not list. */
-    partition->open.is_suspect = setup->has_lost_extent && setup->config.cleanup_compact &&
+    partition->open.is_suspect = setup->has_lost_manifest && setup->config.cleanup_compact &&
                                  setup->state.replicas.count > 1 && STELE_GUARD(GUARD_UNRECORDED_COMPACTION_IS_SCANNED);
     if (setup->why_offline != NULL)
         (void)stele_error_set(&opening->error, STELE_OFFLINE, "%s", setup->why_offline);
     opening->is_unmade = setup->is_unmade;
     opening->has_kept_cache = setup->has_kept_cache;
-    opening->has_lost_extent = setup->has_lost_extent;
+    opening->has_lost_manifest = setup->has_lost_manifest;
     stele_list_init(&opening->link);
     stele_timer_init(&opening->timer, retry_fired);
     partition->mailbox.open_task.run = open_arrived;

@@ -12,13 +12,13 @@ struct stele_opening {
     uint32_t error_crc;       /* of the last try's error text */
     int repeats;              /* of that error in a row */
     struct stele_job job;
-    bool is_told;         /* the control shard knows how the first try ended */
-    bool was_denied;      /* see stele_partition_was_denied; constant once the partition is offline */
-    bool is_unmade;       /* there was no room for its directory yet */
-    bool has_lost_files;  /* the job restores its directory first */
-    bool has_kept_cache;  /* of its setup, until the log is first used */
-    bool has_lost_extent; /* the same */
-    bool sets_aside;      /* the job does, by `aside` */
+    bool is_told;           /* the control shard knows how the first try ended */
+    bool was_denied;        /* see stele_partition_was_denied; constant once the partition is offline */
+    bool is_unmade;         /* there was no room for its directory yet */
+    bool has_lost_files;    /* the job restores its directory first */
+    bool has_kept_cache;    /* of its setup, until the log is first used */
+    bool has_lost_manifest; /* the same */
+    bool sets_aside;        /* the job does, by `aside` */
     struct stele_set_aside aside;
 
     /* the job's results */

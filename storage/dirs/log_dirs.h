@@ -223,9 +223,9 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_replicas(struct stele_
 /** The extents as they were when the directories were opened: those of the manifests, and for any other replica that
  * of the replica checkpoint. */
 const struct stele_replica_checkpoint *stele_log_dirs_replicas(const struct stele_log_dirs *dirs);
-/** When it was opened, the directory had served before, but had neither a current manifest nor a replica checkpoint:
- * nothing says how far its logs reached. Below feature level 3 that is always so. */
-bool stele_log_dirs_has_lost_extents(const struct stele_log_dirs *dirs, int dir);
+/** When it was opened, the directory had served before, but had no current manifest. Below feature level 3 that is
+ * always so. */
+bool stele_log_dirs_has_lost_manifest(const struct stele_log_dirs *dirs, int dir);
 /** What became of this directory's in the last call. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_err(const struct stele_log_dirs *dirs, int dir);
 /** After every log of `dir` closed without an error and the checkpoints were written: removes the journal, and writes

@@ -86,7 +86,7 @@ enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int 
 {
     struct stele_log_dir *dir = &dirs->dirs[at];
     enum stele_err err = STELE_OK;
-    dir->has_lost_extents = dir->served_epoch > 0 && dir->manifest.generation == 0 && !dirs->has_replica_checkpoint;
+    dir->has_lost_manifest = dir->served_epoch > 0 && dir->manifest.generation == 0;
     if (dir->has_outdated_manifest)
         err = remove_outdated(dirs, at);
     else if (dir->manifest.generation > 0 && STELE_GUARD(606))
@@ -94,9 +94,9 @@ enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int 
     return err == STELE_OK ? err : stele_log_dirs__file_error(dir, STELE_MANIFEST_FILE, err, error);
 }
 
-bool stele_log_dirs_has_lost_extents(const struct stele_log_dirs *dirs, int dir)
+bool stele_log_dirs_has_lost_manifest(const struct stele_log_dirs *dirs, int dir)
 {
-    return dirs->dirs[dir].has_lost_extents;
+    return dirs->dirs[dir].has_lost_manifest;
 }
 
 bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_log *found)

@@ -39,7 +39,7 @@ struct stele_log_dir {
     struct stele_manifest manifest; /* as found at the start; empty unless it was current */
     struct stele_manifest_files files;
     bool has_outdated_manifest;
-    bool has_lost_extents;  /* see stele_log_dirs_has_lost_extents */
+    bool has_lost_manifest; /* see stele_log_dirs_has_lost_manifest */
     int64_t generation;     /* of the last update that both files have */
     int64_t failed_updates; /* since then; each has used up a generation */
 };
