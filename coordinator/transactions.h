@@ -167,8 +167,8 @@ STELE_MUST_CHECK enum stele_err stele_transactions_replay(struct stele_transacti
  * producer always gets PRODUCER_FENCED, which the owner translates for old versions and for Produce. */
 
 /** Ends the replay. The next record gets `end_offset`. The epochs are those of stele_partition_state for the machine's
- * partition. An id whose producer id dates from before `unclean_epoch` gets a new one at its next init, because
- * partitions may know epochs that this log has lost. */
+ * partition. An id whose producer id dates from before `unclean_epoch` gets a new one in place of its next epoch,
+ * because partitions may know epochs that this log has lost. */
 STELE_MUST_CHECK enum stele_err stele_transactions_loaded(struct stele_transactions *txns, struct stele_txn_step *step,
                                                           int64_t end_offset, int32_t leader_epoch,
                                                           int32_t unclean_epoch);

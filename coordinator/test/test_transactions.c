@@ -456,6 +456,43 @@ static void test_an_unclean_election_changes_the_producer_id(void **state)
     assert_pair(producer, PID + 3, 1);
 }
 
+static void elect_uncleanly(struct txn_rig *rig)
+{
+    rig->unclean_epoch = rig->leader_epoch + 1;
+    assert_ok(rig_load(rig));
+}
+
+/* A later producer of the id may have written with the next epoch, and the log has lost that. */
+static void test_no_end_after_an_unclean_election_reuses_an_epoch(void **state)
+{
+    struct txn_rig *rig = *state;
+    struct txn_producer producer = rig_start(rig, "t");
+    const struct txn_producer first = producer;
+    begin(rig, producer, V2);
+    elect_uncleanly(rig);
+    assert_ok(rig_end(rig, "t", &producer, V2, COMMIT));
+    assert_pair(producer, PID + 1, 0);
+    rig_settle(rig);
+    producer = first; /* the response was lost */
+    assert_ok(rig_end(rig, "t", &producer, V2, COMMIT));
+    assert_pair(producer, PID + 1, 0);
+    begin(rig, producer, V2);
+    assert_ok(rig_end(rig, "t", &producer, V2, ABORT));
+    assert_pair(producer, PID + 1, 1);
+}
+
+static void test_no_timeout_after_an_unclean_election_reuses_an_epoch(void **state)
+{
+    struct txn_rig *rig = *state;
+    struct txn_producer producer = rig_start(rig, "t");
+    begin(rig, producer, V2);
+    elect_uncleanly(rig);
+    rig_advance(rig, RIG_TIMEOUT_MS);
+    rig_settle(rig);
+    assert_ok(rig_end(rig, "t", &producer, V2, ABORT));
+    assert_pair(producer, PID + 1, 0);
+}
+
 /* Time. */
 
 static void test_a_timeout_fences_the_producer(void **state)
@@ -835,6 +872,8 @@ int main(void)
         TEST(test_a_commit_uses_up_the_epochs),
         TEST(test_an_abort_of_the_coordinator_uses_up_the_epochs),
         TEST(test_an_unclean_election_changes_the_producer_id),
+        TEST(test_no_end_after_an_unclean_election_reuses_an_epoch),
+        TEST(test_no_timeout_after_an_unclean_election_reuses_an_epoch),
         TEST(test_a_timeout_fences_the_producer),
         TEST(test_a_load_continues_the_timeout_only_with_trusted_clocks),
         TEST(test_idle_ids_expire),

@@ -2,6 +2,14 @@
 #include "base/guard.h"
 #include "coordinator/transactions/txn_state.h"
 
+enum { GUARD_LOST_EPOCH_IS_NOT_REUSED = 3466 };
+
+/** A partition may know the next epoch from another producer, and would take the first batches for its duplicates. */
+static bool may_reuse_an_epoch(const struct stele_transactions *txns, const struct txn_id *id)
+{
+    return stele_txn__may_lack_epochs(txns, id) && STELE_GUARD(GUARD_LOST_EPOCH_IS_NOT_REUSED);
+}
+
 static bool refuse_outcome(struct stele_transactions *txns, const struct txn_id *id, bool is_commit)
 {
     const char *state = id->state == STELE_TXN_EMPTY ? "there was none since the producer was initialized"
@@ -67,12 +75,12 @@ static bool end_v2(struct stele_transactions *txns, struct txn_id *id, bool is_c
         return refuse_outcome(txns, id, is_commit);
     if (is_commit && STELE_GUARD(364) && !stele_txn__keeps_records(txns, id))
         return false;
-    bool is_exhausted = id->epoch >= txns->step->limits.epoch_max && STELE_GUARD(214);
-    if (!stele_txn__may_write(txns, id->state == STELE_TXN_ONGOING ? TXN_WRITE_ENDS : TXN_WRITE_OTHER, is_exhausted))
+    bool renews = (id->epoch >= txns->step->limits.epoch_max && STELE_GUARD(214)) || may_reuse_an_epoch(txns, id);
+    if (!stele_txn__may_write(txns, id->state == STELE_TXN_ONGOING ? TXN_WRITE_ENDS : TXN_WRITE_OTHER, renews))
         return false;
     stele_txn__decide(txns, id, is_commit, STELE_TXN_FLAG_EPOCH_RAISED);
     id->is_v2 = true;
-    if (is_exhausted)
+    if (renews)
         stele_txn__renew(txns, id);
     stele_txn__store(txns, id);
     return true;
@@ -95,9 +103,11 @@ static bool retry(struct stele_transactions *txns, struct txn_id *id, const stru
 {
     if (!repeat(txns, id, request->is_commit))
         return false;
-    if (request->is_txn_v1 || id->epoch <= txns->step->limits.epoch_max || !STELE_GUARD(215))
+    /* The coordinator's abort used up the epochs, or raised to one that may have been given out before. */
+    bool is_exhausted = id->epoch > txns->step->limits.epoch_max && STELE_GUARD(215);
+    bool was_aborted = (id->flags & (STELE_TXN_FLAG_TIMED_OUT | STELE_TXN_FLAG_FENCED)) != 0;
+    if (request->is_txn_v1 || !(is_exhausted || (was_aborted && may_reuse_an_epoch(txns, id))))
         return true;
-    /* The coordinator's abort used up the epochs. */
     if (!stele_txn__may_write(txns, TXN_WRITE_OTHER, true))
         return false;
     stele_txn__renew(txns, id);

@@ -32,16 +32,10 @@ static struct txn_id *create(struct stele_transactions *txns, const char *name)
     return id;
 }
 
-/** Whether an unclean election may have lost epochs of the id's producer. */
-static bool may_lack_epochs(const struct stele_transactions *txns, const struct txn_id *id)
-{
-    return id->producer_leader_epoch < txns->unclean_epoch && STELE_GUARD(206);
-}
-
 static bool may_continue(const struct stele_transactions *txns, const struct txn_id *id, struct txn_producer caller)
 {
     return txn_is_current(id, caller) || txn_is_previous(id, caller) ||
-           (may_lack_epochs(txns, id) && caller.id == id->producer_id && caller.epoch > id->epoch);
+           (stele_txn__may_lack_epochs(txns, id) && caller.id == id->producer_id && caller.epoch > id->epoch);
 }
 
 /** False: the request must wait, or is refused. */
@@ -70,7 +64,7 @@ static bool advance(struct stele_transactions *txns, struct txn_id *id, struct t
     if (!end_transaction(txns, id, caller))
         return false;
     int epoch = txn_is_previous(id, caller) ? id->epoch : id->epoch + 1;
-    bool is_suspect = may_lack_epochs(txns, id), is_exhausted = epoch > txns->step->limits.epoch_max;
+    bool is_suspect = stele_txn__may_lack_epochs(txns, id), is_exhausted = epoch > txns->step->limits.epoch_max;
     if (!stele_txn__may_write(txns, TXN_WRITE_OTHER, is_suspect || is_exhausted))
         return false;
     if (is_suspect || is_exhausted) {

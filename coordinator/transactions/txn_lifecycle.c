@@ -14,6 +14,11 @@ void stele_txn__renew(struct stele_transactions *txns, struct txn_id *id)
     id->producer_leader_epoch = txns->leader_epoch;
 }
 
+bool stele_txn__may_lack_epochs(const struct stele_transactions *txns, const struct txn_id *id)
+{
+    return id->producer_leader_epoch < txns->unclean_epoch && STELE_GUARD(206);
+}
+
 void stele_txn__start_timer(struct stele_transactions *txns, struct txn_open *open, int64_t open_ms)
 {
     int64_t now_ms = txns->step->now_ms, left_ms = stele_max_i64(open->id->timeout_ms - open_ms, 0);

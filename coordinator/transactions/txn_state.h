@@ -192,6 +192,8 @@ void stele_txn__emit_tombstone(struct stele_transactions *txns, const char *name
 
 /** Gives the id the spare producer id, with epoch 0. */
 void stele_txn__renew(struct stele_transactions *txns, struct txn_id *id);
+/** Whether an unclean election may have lost epochs of the id's producer. */
+bool stele_txn__may_lack_epochs(const struct stele_transactions *txns, const struct txn_id *id);
 /** Arms the timeout of a transaction that has been open for `open_ms`. */
 void stele_txn__start_timer(struct stele_transactions *txns, struct txn_open *open, int64_t open_ms);
 /** Ends the id's transaction; it need not have one. `flags` has STELE_TXN_FLAG_EPOCH_RAISED, _TIMED_OUT and _FENCED as
