@@ -953,6 +953,51 @@ static void test_an_import_notices_a_lowered_epoch(void **unused)
     tear_down();
 }
 
+/* The backup ends with a batch that was never committed, and that the next leader has replaced. */
+static void back_up_an_abandoned_batch(void)
+{
+    set_up(3, 0);
+    cut(victim, others[1], true);
+    cut(victim, controller, true);
+    assert_ok(put_sized(1, BATCH_RECORDS, VALUE_BYTES));
+    kill_node(victim, SIM_DEATH_KILL);
+    sim_disk_free(backup);
+    backup = sim_disk_copy(server(victim)->disk);
+    cut(victim, others[1], false);
+    cut(victim, controller, false);
+    cluster_nodes_until(&cluster, has_new_leader, "another node leads");
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_int_equal(partition()->unclean_epoch, 0);
+}
+
+/* The checkpointed high watermark covers the abandoned batch, so the victim would refuse to truncate it. */
+static void test_an_import_notices_an_abandoned_batch(void **unused)
+{
+    (void)unused;
+    for (int restarts = 0; restarts < 2; restarts++) {
+        back_up_an_abandoned_batch();
+        const int64_t offset = acknowledged - BATCH_RECORDS;
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        stop_node(victim);
+        lose(SIM_LOSS_OLDER_COPY);
+        remove_manifests();
+        if (restarts > 0) { /* before it can refill */
+            cut(victim, partition()->leader_id, true);
+            sim_server_start(server(victim));
+            cluster_nodes_run(&cluster, CHECKPOINT_US);
+            assert_true(is_victim_damaged(&cluster));
+            stop_node(victim);
+            cut(victim, partition()->leader_id, false);
+        }
+        cluster_nodes_start(&cluster);
+        expect_restored();
+        assert_int_equal(refused_truncations, 0);
+        assert_true(epoch_in_files(victim, offset) > epoch_in_files(victim, offset - 1));
+        tear_down();
+    }
+}
+
 static void kill_all_and_lose_the_extents(void)
 {
     set_up(3, 0);
@@ -1024,6 +1069,7 @@ int main(void)
         cmocka_unit_test(test_files_are_lost_during_a_failed_restart),
         cmocka_unit_test(test_an_import_notices_a_raised_epoch),
         cmocka_unit_test(test_an_import_notices_a_lowered_epoch),
+        cmocka_unit_test(test_an_import_notices_an_abandoned_batch),
         cmocka_unit_test(test_a_truncation_without_a_manifest_is_a_loss),
         cmocka_unit_test(test_an_intact_log_without_a_manifest_leads),
         cmocka_unit_test(test_only_replica),

@@ -112,16 +112,8 @@ static void forget_old_log(struct stele_partition *partition)
     partition->quarantine.distrusts_history = false;
 }
 
-/* Only an unclean election gives a committed offset to another epoch. The leader compares just the last epoch of this
- * replica, and truncates it if that is lower than the recorded one. */
-static bool has_epoch_that_may_pass(const struct stele_log *log, int64_t offset, int32_t recorded)
-{
-    const struct stele_epoch_cache *epochs = stele_log_epochs(log);
-    const int32_t epoch = stele_epoch_cache_epoch_at(epochs, offset);
-    return epoch > recorded || (epoch < recorded && stele_epoch_cache_latest(epochs) >= recorded &&
-                                STELE_GUARD(GUARD_LOWERED_EPOCH_IS_CHECKED));
-}
-
+/* Only an unclean election gives a committed offset to another epoch. The leader cannot correct this: it compares just
+ * the last epoch of this replica, which refuses to truncate below its high watermark. */
 void stele_integrity_check_imported_epoch(struct stele_partition *partition)
 {
     const struct stele_log_extent *expected = &partition->open.expected;
@@ -132,8 +124,11 @@ void stele_integrity_check_imported_epoch(struct stele_partition *partition)
         return;
     /* A gap belongs to whichever epoch is next to it. */
     const int64_t gaps_below = stele_max_i64(expected->gaps_below, stele_log_compaction(log)->gaps_below);
-    if (last < stele_max_i64(gaps_below, stele_log_start_offset(log)) || stele_partition__has_hole(partition) ||
-        !has_epoch_that_may_pass(log, last, expected->epoch) || !STELE_GUARD(GUARD_IMPORTED_EPOCH_IS_CHECKED))
+    if (last < stele_max_i64(gaps_below, stele_log_start_offset(log)) || stele_partition__has_hole(partition))
+        return;
+    const int32_t epoch = stele_epoch_cache_epoch_at(stele_log_epochs(log), last);
+    if (epoch == expected->epoch || !(epoch > expected->epoch ? STELE_GUARD(GUARD_IMPORTED_EPOCH_IS_CHECKED)
+                                                              : STELE_GUARD(GUARD_LOWERED_EPOCH_IS_CHECKED)))
         return;
     int at = stele_log_segment_count(log) - 1;
     while (at > 0 && stele_log_segment(log, at)->base_offset > last)

@@ -6,7 +6,7 @@
 
 /** Whether the latest metadata counts on this replica to hold every committed record. */
 bool stele_integrity_is_relied_on(const struct stele_partition *partition);
-/** For a log that was just imported: if its last committed record has a later leader epoch than the replica checkpoint
+/** For a log that was just imported: if its last committed record has another leader epoch than the replica checkpoint
  * says, it records that segment as damaged. */
 void stele_integrity_check_imported_epoch(struct stele_partition *partition);
 /** Compares a log that was just opened (NULL: no segment exists) with what the node recorded of it, and marks the
