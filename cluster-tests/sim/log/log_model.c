@@ -337,6 +337,9 @@ void log_model_adopt(struct log_model *model, struct stele_log *log, int64_t pro
     model->count = adopted.count;
     model->capacity = adopted.capacity;
     model->end = end;
+    /* A lost prefix begins at the log start offset, which may be inside a batch. */
+    if (end == stele_log_start_offset(log) && end < stele_log_end_offset(log))
+        log_model_truncate(model, end);
 }
 
 int log_model_find(const struct log_model *model, int64_t offset)
