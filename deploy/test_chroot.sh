@@ -66,7 +66,8 @@ enter_root() {
     if [ ! -f "$os/prepared" ]; then
         rm -rf --one-file-system "$os"
         cp -a "$work/minimal.root" "$os"
-        git clone --quiet --no-checkout --no-hardlinks "$root" "$os/root/stele"
+        # Tests build earlier releases from the history, and the root cannot reach objects of another repository.
+        git clone --quiet --no-checkout --no-hardlinks --dissociate "$root" "$os/root/stele"
         if [ "$1" = dist ]; then
             inside "$(job_commands dist | grep '^apt-get')"
             # The workflow installs it with an action.
