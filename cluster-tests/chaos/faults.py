@@ -194,12 +194,22 @@ def has_successor(scene: Scene) -> bool:
     return any(row["leader"] == scene.node.id and len(row["isr"]) > 1 for row in scene.cluster.partitions().values())
 
 
+def start_large_metadata_change(scene: Scene) -> None:
+    """Its record needs full-sized packets. It throttles nothing, since there is no node 0, and it may time out."""
+    replicas = ",".join(f"{partition}:0" for partition in scene.rng.sample(range(1000, 10000), 500))
+    setting = f"leader.replication.throttled.replicas={replicas}"
+    command = scene.cluster.command("config", "set", "--topic", EVENTS.name, setting)
+    scene.cluster.spawn(command, stdout=DEVNULL, stderr=DEVNULL)
+
+
 @fault(needs=Feature.NETWORK)
 def mtu_black_hole(scene: Scene) -> Steps:
     both_ways = scene.rng.random() < 0.5
     scene.detail = "both ways" if both_ways else "outgoing"
     with scene.counting(scene.cluster.network.affected_packets):
         scene.cluster.network.lose_large(scene.node.id, both_ways)
+        if scene.node in scene.cluster.controllers:  # Its usual packets are all small.
+            start_large_metadata_change(scene)
         time.sleep(6)  # about as long as the others need to notice
         yield
     scene.cluster.network.heal()
@@ -227,13 +237,10 @@ def packet_loss(scene: Scene) -> Steps:
 @fault(needs=Feature.NETWORK, overlaps=True)
 def one_way_partition(scene: Scene) -> Steps:
     node, others = [scene.node.id], scene.other_ids()
-    scene.detail, sources, targets = scene.rng.choice(
-        [
-            ("cannot send to nodes", node, others),
-            ("cannot hear nodes", others, node),
-            ("cannot send to clients", node, [CLIENTS]),
-        ]
-    )
+    choices = [("cannot send to nodes", node, others), ("cannot hear nodes", others, node)]
+    if scene.node not in scene.cluster.controllers:  # A dedicated controller has no clients.
+        choices.append(("cannot send to clients", node, [CLIENTS]))
+    scene.detail, sources, targets = scene.rng.choice(choices)
     scene.cluster.network.block(sources, targets)
     yield from until_network_heals(scene)
 
