@@ -71,6 +71,8 @@ add year built dev cluster-tests/process/year.sh "$PWD/build/dev/bin" --days $((
 add chaos-plain make -s chaos
 add chaos-secure make -s chaos ARGS=--secure
 for shape in controllers 64-shards 128-mib; do add "chaos-$shape" env STELE_SHAPE=$shape make -s chaos; done
+add chaos-controller-links env STELE_SHAPE=controllers make -s chaos \
+    ARGS="--seed 1 --target controller --faults mtu-black-hole,one-way-partition"
 for segments in 10000 100000; do
     add "old-node-$segments" built dev env SEGMENTS=$segments cluster-tests/chaos/python.sh cluster-tests/chaos/old_node.py build/dev/bin
 done
