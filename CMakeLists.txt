@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(stele VERSION 0.8.0 LANGUAGES C)
 
 option(STELE_BUILD_PROGRAMS "Build and install steled, stele and their manuals beside libstele" ${PROJECT_IS_TOP_LEVEL})
@@ -12,7 +12,15 @@ option(STELE_FUZZ_TRACING "Trace comparisons for libFuzzer, which slows every ot
 option(STELE_CCACHE "Compile through ccache, if it is installed" OFF)
 set(STELE_SANITIZE "" CACHE STRING "Sanitizers, for instance address,undefined")
 
-set(CMAKE_C_STANDARD 11)
+set(ci_version_GNU 16)
+set(ci_version_Clang 22)
+string(REGEX MATCH "^[0-9]+" compiler_version "${CMAKE_C_COMPILER_VERSION}")
+if(compiler_version LESS "${ci_version_${CMAKE_C_COMPILER_ID}}")
+    message(FATAL_ERROR "Stele needs GCC ${ci_version_GNU} or clang ${ci_version_Clang}, or later, and "
+        "${CMAKE_C_COMPILER} is version ${compiler_version}. Name another in CC, and delete ${CMAKE_BINARY_DIR}.")
+endif()
+
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_C_VISIBILITY_PRESET hidden)
@@ -26,6 +34,9 @@ if(STELE_CCACHE AND CCACHE_PROGRAM AND NOT CMAKE_C_COMPILER_LAUNCHER)
         ${CCACHE_PROGRAM})
 endif()
 
+# The code generators also run in the Debian image that deploy/Dockerfile begins with. The tests need a later Python.
+set(Python3_FIND_UNVERSIONED_NAMES FIRST)
+find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core)
 pkg_check_modules(EVENT_THREADS REQUIRED IMPORTED_TARGET libevent_pthreads)
@@ -56,9 +67,6 @@ if(CJSON_FOUND AND PCRE2_FOUND AND EXPAT_FOUND AND LIBCURL_FOUND)
 endif()
 
 # A newer compiler has warnings that CI has never seen. They must not stop a user's `make test`.
-set(ci_version_GNU 12)
-set(ci_version_Clang 14)
-string(REGEX MATCH "^[0-9]+" compiler_version "${CMAKE_C_COMPILER_VERSION}")
 if(STELE_WERROR AND compiler_version GREATER "${ci_version_${CMAKE_C_COMPILER_ID}}")
     message(STATUS "Warnings are not errors: ${CMAKE_C_COMPILER_ID} ${compiler_version} is newer than CI's compiler")
     set(STELE_WERROR OFF)
@@ -71,6 +79,8 @@ target_compile_options(stele_flags INTERFACE
     -Wcast-qual -Wwrite-strings -Wswitch-enum -fno-common -fno-omit-frame-pointer
     # gcc 12 holds that stores through a list's members do not reach its head, and made a loop endless (node/broker/isr_wishes.c).
     -fno-strict-aliasing
+    # Without it, GCC's `= {0}` clears only the first member of a union (base/test/test_initializers.c).
+    $<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>
     $<$<BOOL:${STELE_WERROR}>:-Werror>)
 target_compile_definitions(stele_flags INTERFACE _GNU_SOURCE $<$<BOOL:${STELE_DCHECKS}>:STELE_DCHECKS>
     $<$<BOOL:${STELE_MUTATIONS}>:STELE_MUTATIONS> STELE_VERSION="${PROJECT_VERSION}")
@@ -183,7 +193,7 @@ if(STELE_BUILD_TESTS)
     include(CheckLinkerFlag)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         check_linker_flag(C -fuse-ld=gold STELE_HAS_GOLD)
-    else() # gold warns about the sanitizers of clang
+    elseif(NOT STELE_STATIC) # gold warns about the sanitizers of clang
         check_linker_flag(C -fuse-ld=lld STELE_HAS_LLD)
         add_link_options($<$<BOOL:${STELE_HAS_LLD}>:-fuse-ld=lld>)
         if(STELE_HAS_LLD AND STELE_SANITIZE MATCHES address) # halves the time of several hundred links
@@ -208,7 +218,6 @@ add_subdirectory(deploy)
 if(STELE_BUILD_TESTS)
     add_subdirectory(cluster-tests)
     add_subdirectory(bench)
-    find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
     add_test(NAME tools_generated_codes COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/generate_codes.py --check)
     set_tests_properties(tools_generated_codes PROPERTIES LABELS unit)
 

@@ -3,6 +3,8 @@
 	bench-vs-kafka test-kafka test-kubernetes format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
+# tools/toolchain.sh installs there what this machine lacks.
+export PATH := $(CURDIR)/build/toolchain/bin:$(PATH)
 
 help:
 	@echo "make build           build/bin/steled, build/bin/stele and libstele"

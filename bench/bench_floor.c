@@ -91,6 +91,6 @@ int main(int argc, char **argv)
     double total_s = 0;
     for (int replica = 0; replica < floor.replicas; replica++)
         total_s += cpu_s[replica];
-    printf("%f\n", total_s / ((double)floor.batches * BATCH_BYTES / 1e9));
+    printf("%f\n", total_s / ((double)floor.batches * (double)BATCH_BYTES / 1e9));
     return 0;
 }

@@ -5,7 +5,6 @@ add_custom_command(OUTPUT ${embedded}
     DEPENDS ${assets} embed.cmake
     VERBATIM)
 
-find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
 set(fold_tables ${CMAKE_CURRENT_BINARY_DIR}/fold_tables.c)
 add_custom_command(OUTPUT ${fold_tables}
     COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/fold_tables.py ${fold_tables}

@@ -8,7 +8,7 @@ ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
-COPY tools/deps.sh tools/
+COPY tools/deps.sh tools/toolchain.sh tools/
 RUN tools/deps.sh image
 # The libraries have a layer of their own, which a change of Stele's code keeps.
 COPY CMakeLists.txt ./

@@ -50,7 +50,7 @@ inside() {
         mount -t proc none "$0/proc"
         for directory in /dev /sys; do mount --rbind $directory "$0$directory"; done
         exec chroot "$0" env -i -C /root/stele HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin LC_ALL=C.UTF-8 \
-            {PIP_CERT,NODE_EXTRA_CA_CERTS,CONDA_SSL_VERIFY}=/etc/ssl/certs/ca-certificates.crt STELE_SKIPS_FAIL=1 \
+            {PIP_CERT,CURL_CA_BUNDLE,NODE_EXTRA_CA_CERTS,CONDA_SSL_VERIFY}=/etc/ssl/certs/ca-certificates.crt STELE_SKIPS_FAIL=1 \
             ${http_proxy:+http_proxy="$http_proxy"} ${https_proxy:+https_proxy="$https_proxy"} bash -c "$1; exit"
     ' "$os" "$1" </dev/null >"$log" 2>&1 || { tail -n 60 "$log" && die "failed: $1"; }
 }
@@ -70,8 +70,6 @@ enter_root() {
         git clone --quiet --no-checkout --no-hardlinks --dissociate "$root" "$os/root/stele"
         if [ "$1" = dist ]; then
             inside "$(job_commands dist | grep '^apt-get')"
-            # The workflow installs it with an action.
-            ! command -v micromamba >/dev/null || install "$(command -v micromamba)" "$os/usr/local/bin"
         else
             inside "apt-get update && apt-get install -y --no-install-recommends make"
         fi
@@ -84,6 +82,10 @@ enter_root() {
 for step; do
     began=$SECONDS log=$work/$step.log
     enter_root "${root_of[$step]}"
+    # The workflow installs micromamba with an action. The README's steps must work without it.
+    if [[ " build demo tour " != *" $step "* ]] && command -v micromamba >/dev/null; then
+        install "$(command -v micromamba)" "$os/usr/local/bin"
+    fi
     if [ "$step" = tour ]; then
         # It uses this machine's default port.
         (flock -w 120 9 && inside "cluster-tests/manual/tour.sh README.md" 9>&-) 9>"${TMPDIR:-/tmp}/stele-tour.lock"

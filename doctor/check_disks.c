@@ -39,12 +39,12 @@ static double growth_within(const struct disk *disk, const struct stele_survey_r
 {
     const struct stele_replica_health *health = replica->health;
     const double rate = replica->bytes_per_ms;
-    double growth = rate * lower((double)ms, (double)replica->measured_ms * EXTRAPOLATION_MAX);
+    double growth = rate * lower((double)ms, (double)replica->measured_ms * (double)EXTRAPOLATION_MAX);
     if (health->is_compacted || !health->is_open)
         return 0;
     /* Retention deletes whole segments, at its next check and after a delay. */
     double slack = lower((double)health->segment_bytes, rate * (double)health->segment_ms) +
-                   rate * ((double)disk->check_ms + DELETE_DELAY_MS) - (double)health->bytes;
+                   rate * ((double)disk->check_ms + (double)DELETE_DELAY_MS) - (double)health->bytes;
     const bool is_offloaded =
         health->tier_count > 0 && health->tiers->is_tiered && !stele_uploads_are_stuck(disk->survey, health);
     const int64_t retention_bytes = is_offloaded ? health->tiers->local_retention_bytes : health->retention_bytes;
@@ -135,7 +135,7 @@ static double bytes_behind_oldest(const struct stele_replica_health *replica)
 static int64_t bytes_to_keep(const struct disk *disk, const struct share *share, bool is_filling)
 {
     const double overshoot =
-        disk->directory->is_full ? 0 : share->bytes_per_ms * ((double)disk->check_ms + DELETE_DELAY_MS);
+        disk->directory->is_full ? 0 : share->bytes_per_ms * ((double)disk->check_ms + (double)DELETE_DELAY_MS);
     const double spare = ((double)disk->room_bytes - overshoot) / 2 / (double)share->count;
     const double budget = share->bytes / 2 / (double)share->count + spare;
     const double keep =

@@ -1,6 +1,5 @@
 # Generated code: a target of its own without stele_flags. Its assertions repeat the compiler's type checks.
 find_program(PROTOC_C protoc-c REQUIRED)
-find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
 set(proto_out ${CMAKE_CURRENT_BINARY_DIR})
 set(generator ${PROJECT_SOURCE_DIR}/tools/generate_messages.py)
 set(generated ${proto_out}/stele.pb-c.c ${proto_out}/stele.pb-c.h ${proto_out}/stele_messages.h

@@ -3,6 +3,7 @@
 # STELE_SKIPS_FAIL=1 turns a skipped check into a failure, unless Maven Central is unreachable.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+PATH=$PWD/build/toolchain/bin:$PATH
 jobs=$(nproc)
 passed=0 unexcused=0 failures=() skips=() results=()
 declare -A running=() # the name of each check that runs, by process id

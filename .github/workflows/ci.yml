@@ -25,6 +25,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # for Python, Java and Node.js
       - run: make test
       - run: make test-full
 
@@ -42,7 +43,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2 # for the S3 server of test-dist
+      - uses: mamba-org/setup-micromamba@v2 # for Python, and the S3 server of test-dist
       - run: make test-dist dist-sources
       - uses: actions/upload-artifact@v4
         with:
@@ -68,6 +69,7 @@ jobs:
         with:
           name: dist
           path: build/dist
+      - uses: mamba-org/setup-micromamba@v2 # for Python
       - run: make publish
         env:
           GH_TOKEN: ${{ github.token }}

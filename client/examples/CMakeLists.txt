@@ -1,5 +1,5 @@
 # Builds the examples against an installed Stele: cmake -S . -B build -DCMAKE_PREFIX_PATH=PREFIX
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(stele_examples LANGUAGES C)
 find_package(stele 0.1 REQUIRED)
 find_package(Threads REQUIRED)

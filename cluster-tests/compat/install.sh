@@ -89,7 +89,7 @@ unpack() {
     apt-get download -qq "$@"
     for file in ./*.deb; do dpkg-deb -x "$file" .; done
 }
-install_kafka-python() { unpack python3-kafka; }
+install_kafka-python() { unpack python3-{kafka,lz4,snappy,zstandard}; } # they need Debian's own Python
 install_rsyslog() { unpack rsyslog rsyslog-kafka libestr0 libfastjson4 liblognorm5; }
 
 maven() { # "GROUP:ARTIFACT:VERSION..." OPTION...

@@ -30,8 +30,8 @@ run_reader() { # READER SERVERS TOPIC...
     franz-go | sarama* | kafka-go) exec "$clients/go-readers/go_readers" "$@" ;;
     kafkajs) NODE_PATH=$clients/kafkajs/node_modules exec node "$here/kafkajs_reader.js" "${@:2}" ;;
     kafka-python-debian)
-        PYTHONPATH=$clients/kafka-python/usr/lib/python3/dist-packages exec "$python" -u "$here/python_readers.py" \
-            kafka-python "${@:2}"
+        PYTHONPATH=$clients/kafka-python/usr/lib/python3/dist-packages exec /usr/bin/python3 -u \
+            "$here/python_readers.py" kafka-python "${@:2}"
         ;;
     *) exec "$python" -u "$here/python_readers.py" "$@" ;;
     esac

@@ -70,7 +70,7 @@ for test in "${tests[@]}"; do
     kafka-python-debian)
         install kafka-python
         PYTHONPATH=$clients/kafka-python/usr/lib/python3/dist-packages timeout 240 \
-            python3 "$here/python_client.py" "$peers" || die "$test failed"
+            /usr/bin/python3 "$here/python_client.py" "$peers" || die "$test failed"
         ;;
     kafkajs)
         install kafkajs

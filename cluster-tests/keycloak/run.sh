@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows "Setting up Keycloak" in docs/oauth.md with a real Keycloak. It needs root, Java 17 or later, Maven, 600 MB
+# Follows "Setting up Keycloak" in docs/oauth.md with a real Keycloak. It needs root, Java 25 or later, Maven, 600 MB
 # of memory and a few minutes, so no make target runs it.
 #   run.sh [DIRECTORY OF THE PROGRAMS]
 set -euo pipefail

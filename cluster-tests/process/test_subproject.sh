@@ -20,7 +20,7 @@ snapshot -c user.name=test -c user.email=test@example.invalid -c commit.gpgsign=
 mkdir "$work/app"
 cp "$root"/client/examples/{produce,consume}.c "$work/app"
 cat >"$work/app/CMakeLists.txt" <<CMAKE
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(app LANGUAGES C)
 enable_testing()
 include(FetchContent)

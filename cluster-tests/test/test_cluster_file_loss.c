@@ -155,9 +155,9 @@ static void run_loss(enum situation situation, enum sim_file_loss loss, int vict
 static void test_every_loss(void **unused)
 {
     (void)unused;
-    for (int i = 0; i < SITUATION_COUNT * SIM_LOSS_COUNT * CLUSTER_NODES; i += (int)stele_test_stride(1))
+    for (int i = 0; i < (int)SITUATION_COUNT * SIM_LOSS_COUNT * CLUSTER_NODES; i += (int)stele_test_stride(1))
         run_loss((enum situation)(i % SITUATION_COUNT), (enum sim_file_loss)(i / SITUATION_COUNT % SIM_LOSS_COUNT),
-                 i / (SITUATION_COUNT * SIM_LOSS_COUNT));
+                 i / ((int)SITUATION_COUNT * SIM_LOSS_COUNT));
 }
 
 /* Leaves the victim and the controller as the only replicas with the last records. */

@@ -98,7 +98,7 @@ static bool all_serve(void)
 /* The machines; none is started. */
 static void begin_machines(uint64_t seed)
 {
-    char name[8], id[8];
+    char name[16], id[16];
     memset(servers, 0, sizeof(servers));
     memset(traces, 0, sizeof(traces));
     memset(&world, 0, sizeof(world));

@@ -26,7 +26,7 @@ static void check(const struct application *app, struct stele_result result, int
 {
     if (result.code != 0)
         sim_world_fail(&cluster.world, "L16: %s, with pauses of %.1f s: line %d: %s", app->name,
-                       (double)app->pause_us / SECOND_US, line, result.text);
+                       (double)app->pause_us / (double)SECOND_US, line, result.text);
 }
 
 static void work(struct application *app)

@@ -7,11 +7,13 @@ unset CFLAGS CPPFLAGS LDFLAGS CPATH C_INCLUDE_PATH LIBRARY_PATH PKG_CONFIG_PATH 
 export CCACHE_BASEDIR= # it would change __FILE__
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd -P)
+PATH=$root/build/toolchain/bin:$PATH
 scripts=$root/deploy/dist
 dist=$root/build/dist
 version=$(sed -n 's/^project(stele VERSION \([0-9.]*\) .*/\1/p' "$root/CMakeLists.txt")
 architectures=(amd64 arm64)
 native=$(dpkg --print-architecture)
+compiler=clang-22 # Debian's GCC is too old for C23
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$root" log -1 --format=%ct 2>/dev/null || echo 0)}
 export SOURCE_DATE_EPOCH
 
@@ -31,9 +33,11 @@ choose() {
     packages=$cache/packages sysroot=$cache/sysroot programs=$cache/stele/bin
 }
 
+debian_gcc_version() { /usr/bin/gcc -dumpversion; } # whose libgcc and libstdc++ the programs link
+
 # packages_with WORD...: the names in packages.txt that have one of these words.
 packages_with() {
-    sed "/^#/d; s/GCC/$("$triple-gcc" -dumpversion)/" "$scripts/packages.txt" |
+    sed "/^#/d; s/GCC/$(debian_gcc_version)/" "$scripts/packages.txt" |
         awk -v words=" $* " 'index(words, " " $2 " ") || ($3 && index(words, " " $3 " ")) {print $1}'
 }
 

@@ -6,7 +6,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 choose "${1:?usage: sysroot.sh ARCHITECTURE}"
 "$scripts/packages.sh" "$arch"
-stamp=$({ cat "$cache/versions" "${BASH_SOURCE[0]}" && "$triple-gcc" --version && echo "$root"; } | sha256sum)
+stamp=$({ cat "$cache/versions" "${BASH_SOURCE[0]}" && "$compiler" --version && echo "$root"; } | sha256sum)
 [ "$stamp" != "$(cat "$sysroot/stamp" 2>/dev/null)" ] || exit 0
 
 echo "$arch: compiling the libraries that Debian has no static build of"
@@ -18,17 +18,16 @@ rm -r "$sysroot/DEBIAN"
 find "$sysroot" -type l -name '*.so' -delete # so that every -l finds the static library
 libraries=$sysroot/usr/lib/$triple
 
-# Debian's cross compiler prefers its own copy of glibc, which gets no security updates, to a sysroot.
-gcc_files=$sysroot/usr/lib/gcc/$triple/$("$triple-gcc" -dumpversion)
-flags=("--sysroot=$sysroot" "-B$gcc_files" "-B$libraries" -nostdinc -isystem "$gcc_files/include"
-    -isystem "$sysroot/usr/include/$triple" -isystem "$sysroot/usr/include"
+flags=("--target=$triple" "--sysroot=$sysroot" --no-default-config
     "-ffile-prefix-map=$root/=" -ffunction-sections -fdata-sections)
 # What Debian compiles its own libraries with.
 hardened=(-O2 -fPIC -fstack-protector-strong -D_FORTIFY_SOURCE=2)
 cat >"$cache/toolchain.cmake" <<END
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR ${triple%%-*})
-set(CMAKE_C_COMPILER $triple-gcc)
+set(CMAKE_C_COMPILER $compiler)
+set(CMAKE_AR /usr/bin/$triple-ar)
+set(CMAKE_RANLIB /usr/bin/$triple-ranlib)
 set(CMAKE_C_FLAGS_INIT "${flags[*]}")
 set(CMAKE_LIBRARY_ARCHITECTURE $triple)
 set(CMAKE_FIND_ROOT_PATH $sysroot)
@@ -54,13 +53,13 @@ configure() {
 }
 
 enter libcjson-dev
-quietly "$triple-gcc" "${flags[@]}" "${hardened[@]}" -DENABLE_LOCALES -c cJSON.c
+quietly "$compiler" "${flags[@]}" "${hardened[@]}" -DENABLE_LOCALES -c cJSON.c
 "$triple-ar" rcsD "$libraries/libcjson.a" cJSON.o
 
-# The rule for arm64 assembly ignores DEBUG, so the sysroot is part of CC.
+# The rule for arm64 assembly ignores DEBUG, so the sysroot is part of CC. It is written for GNU's assembler.
 enter libisal-dev
 quietly make -f Makefile.unx -j "$(nproc)" lib units=crc "host_cpu=${triple%%-*}" "AR=$triple-ar" \
-    "CC=$triple-gcc ${flags[*]}" "DEBUG=${hardened[*]}" DEBUG_nasm=
+    "CC=$compiler -fno-integrated-as ${flags[*]}" "DEBUG=${hardened[*]}" DEBUG_nasm=
 cp bin/isa-l.a "$libraries/libisal.a"
 
 # Debian's libcurl.a needs LDAP, Kerberos, SSH and more. This one has HTTP and HTTPS, and takes OpenSSL's default CAs.

@@ -54,5 +54,5 @@ for each; do
     # shellcheck disable=SC2016 # The inner shell expands it.
     STELE_OUTER_NET=${STELE_OUTER_NET:-/proc/$$/ns/net} unshare --net bash -c 'ip link set lo up && exec "$@"' - \
         "$root/cluster-tests/compat/s3_store.sh" rclone "$work/$arch-store" \
-        "$root/cluster-tests/chaos/python.sh" "$scripts/test_empty_root.py" "$archive" "$triple-gcc" "${emulator[@]}"
+        "$root/cluster-tests/chaos/python.sh" "$scripts/test_empty_root.py" "$archive" "$compiler" "$triple" "${emulator[@]}"
 done

@@ -1,4 +1,4 @@
-"""Runs the programs of a release's archive in a root that holds nothing else:  ARCHIVE COMPILER [EMULATOR]
+"""Runs the programs of a release's archive in a root that holds nothing else:  ARCHIVE CLANG TARGET [EMULATOR]
 
 test.sh starts it in a network namespace of its own, beside an S3 server.
 """
@@ -19,7 +19,7 @@ from harness import Authority, wait_for
 from harness.common import ROOT, bound_to_parent, run
 from harness.provider import Provider
 
-ARCHIVE, COMPILER, *EMULATOR = sys.argv[1:]
+ARCHIVE, CLANG, TARGET, *EMULATOR = sys.argv[1:]
 NAME_SERVER = "127.0.0.53"
 IN_DNS, IN_HOSTS, STORE = "node.dns.test", "node.hosts.test", "store.dns.test"
 CA_FILES = {
@@ -101,7 +101,7 @@ def add_foreign_system(root: Root) -> None:
     """The files of a machine whose NSS and OpenSSL modules crash a program that loads them."""
     module = root.work / "module.so"
     source = "__attribute__((constructor)) static void crash(void) { __builtin_trap(); }"
-    run(COMPILER, "-shared", "-nostdlib", "-o", module, "-x", "c", "-", stdin=source)
+    run(CLANG, f"--target={TARGET}", "-shared", "-nostdlib", "-o", module, "-x", "c", "-", stdin=source)
     for name in "/usr/lib/libnss_myhostname.so.2", "/usr/lib/libnss_resolve.so.2", "/usr/lib/provider.so":
         root.write(name, module.read_bytes())
     root.write("/etc/nsswitch.conf", "hosts: myhostname resolve [!UNAVAIL=return] files dns\n")

@@ -315,7 +315,8 @@ static void test_causes_are_kept_by_directory_and_partition(void **state)
     (void)snprintf(text, sizeof(text), "I/O error");
     stele_disk_faults_reword(faults, &offline, text, sizeof(text));
     assert_string_equal(text, "I/O error");
-    offline.subject = AT("link/t-0");
+    const struct path replica = at("link/t-0");
+    offline.subject = replica.text;
     offline.c = STELE_IO;
     (void)snprintf(text, sizeof(text), "a failed roll");
     stele_disk_faults_reword(faults, &offline, text, sizeof(text));

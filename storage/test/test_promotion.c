@@ -76,7 +76,7 @@ static void cross(struct log_world *w, enum border border, enum life before, enu
 static void only_the_producers_before_the_jump_are_forgotten(void **unused)
 {
     (void)unused;
-    for (int i = 0; i < BORDER_COUNT * LIFE_COUNT * LIFE_COUNT * 2; i++) {
+    for (int i = 0; i < (int)BORDER_COUNT * LIFE_COUNT * LIFE_COUNT * 2; i++) {
         void *w = NULL;
         assert_int_equal(world_set_up(&w), 0);
         cross(w, (enum border)(i / 2 / LIFE_COUNT / LIFE_COUNT), (enum life)(i / 2 / LIFE_COUNT % LIFE_COUNT),

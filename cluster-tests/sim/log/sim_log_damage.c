@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { FILTERS_MAX = 8, NAME_BYTES = 256, SETUPS = DAMAGE_KIND_COUNT * DAMAGE_STOP_COUNT * 2 };
+enum { FILTERS_MAX = 8, NAME_BYTES = 256, SETUPS = (int)DAMAGE_KIND_COUNT * DAMAGE_STOP_COUNT * 2 };
 enum { CASE_INTACT = 0, CASE_FAILED = 1, CASE_REPAIRED = 10 }; /* exit codes */
 
 static const char usage[] =
