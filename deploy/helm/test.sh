@@ -56,6 +56,6 @@ mkdir -p "$KUBERNETES_LOGS"
 machine_state >"$work/before"
 status=0
 timeout --foreground 2400 "$here/private-kubernetes.sh" "$work/images.tar" \
-    /usr/bin/python3 -Bu "$here/test_chart.py" "$@" || status=$?
+    "$root/build/python/bin/python" -Bu "$here/test_chart.py" "$@" || status=$?
 machine_state | diff "$work/before" - || { echo "FAILED: the test changed this machine" && exit 1; }
 exit "$status"

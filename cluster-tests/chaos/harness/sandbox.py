@@ -51,13 +51,14 @@ def enter() -> None:
     require_programs("ip", "mount")
     if libc.unshare(CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWNET) != 0:
         raise Unavailable(f"needs root, to create namespaces: {os.strerror(ctypes.get_errno())}")
-    parent = os.pidfd_open(os.getpid())
+    parent, held_by_parent = os.pipe()  # Some builds of Python lack os.pidfd_open.
     sys.stdout.flush()
     if child := os.fork():
         for number in STOP_SIGNALS:
             signal.signal(number, lambda received, _: os.kill(child, received))
         code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
         os._exit(code if code >= 0 else 128 - code)
+    os.close(held_by_parent)
     if libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0) != 0:
         raise Failure(f"prctl: {os.strerror(ctypes.get_errno())}")
     if select.select([parent], [], [], 0)[0]:  # The parent died before the prctl.
