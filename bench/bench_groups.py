@@ -16,9 +16,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import clusters as systems  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, log, number, wait_for  # noqa: E402
-from workloads import is_warm, jit_share  # noqa: E402
+import clusters as systems
+from harness import BIN, ROOT, BenchError, Result, cell, log, number, wait_for
+from workloads import is_warm, jit_share
 
 COMMANDS = ("commit", "resume", "coordinator", "members", "groups")
 # Title: groups (each with its own client and thread), and commits in flight per group.
@@ -88,7 +88,7 @@ class Stele(GroupCluster, systems.Stele):
 
 
 @contextmanager
-def started(system: type[Kafka] | type[Stele], options: argparse.Namespace) -> Iterator[GroupCluster]:
+def started(system: type[Kafka | Stele], options: argparse.Namespace) -> Iterator[GroupCluster]:
     """A new cluster with the topic t and __consumer_offsets."""
     with ExitStack() as cleanup:
         work = Path(tempfile.mkdtemp(prefix="bench-groups.", dir=options.dir)).resolve()

@@ -5,7 +5,7 @@ import sys
 from html import escape
 
 sys.dont_write_bytecode = True
-from harness import ROOT  # noqa: E402
+from harness import ROOT
 
 ROWS = [
     "Produce: MB/s",
@@ -52,8 +52,10 @@ def main() -> None:
         sys.exit(f"chart.py: the comparison in docs/bench.md lacks the row '{missing[0]}'")
     height = len(ROWS) * ROW_HEIGHT + 12
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" font-family="sans-serif" '
-        'font-size="12" fill="#1f2328">',
+        (
+            f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" font-family="sans-serif" '
+            'font-size="12" fill="#1f2328">'
+        ),
         '<rect width="100%" height="100%" fill="#fff"/>',
         *(part for index, label in enumerate(ROWS) for part in draw_row(10 + index * ROW_HEIGHT, label, table[label])),
         "</svg>\n",

@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -229,13 +229,13 @@ class Kafka(Cluster):
     has_jit = True
     # The heap and collector options of Kafka's start scripts.
     JVM = "-Xms1g -Xmx1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35"
-    SETTINGS = [
+    SETTINGS: Sequence[str] = (
         # The kernel sizes the socket buffers, as it does for Stele. Kafka's fixed defaults are 100 KiB or less.
         "socket.send.buffer.bytes=-1",
         "socket.receive.buffer.bytes=-1",
         "replica.socket.receive.buffer.bytes=-1",
         "log.initial.task.delay.ms=100",  # or deleted topics stay on disk for the first 30 s
-    ]
+    )
 
     def script(self, *arguments: str, timeout: float | None = TIMEOUT_S) -> None:
         env = os.environ | {
@@ -254,7 +254,7 @@ class Kafka(Cluster):
     def start(self) -> None:
         distant = link.listener_settings("{port}", "{peer.port}")
         distant[0] += ",CONTROLLER://127.0.0.1:{controller.port}"
-        (self.dir / "settings").write_text("\n".join(BROKER + self.SETTINGS + distant * self.is_distant) + "\n")
+        (self.dir / "settings").write_text("\n".join([*BROKER, *self.SETTINGS, *distant * self.is_distant]) + "\n")
         self.script("install", timeout=None)
         self.script("start", str(len(self.nodes)), timeout=2 * TIMEOUT_S)
 
@@ -303,7 +303,7 @@ class Stele(ChildCluster):
     name = "Stele"
     library = LIBSTELE
     program = BIN / "steled"
-    settings: list[str] = []
+    settings: Sequence[str] = ()
 
     def version(self) -> str:
         megabytes = self.program.stat().st_size / 1e6
@@ -334,7 +334,7 @@ class Nats(ChildCluster):
     volume_share = 0.1  # it has no record batches, and a whole round would take about ten times as long
     replica_directories = "node*/data/jetstream/*/streams"
     SERVER = NATS_HOME / "nats-server"
-    SYNC_EVERY_WRITE = {"flush.messages=1", "flush.before.ack=true"}
+    SYNC_EVERY_WRITE = frozenset({"flush.messages=1", "flush.before.ack=true"})
 
     def version(self) -> str:
         return f"nats-server {run(self.SERVER, '--version').split()[-1].removeprefix('v')}"

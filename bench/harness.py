@@ -27,7 +27,7 @@ def log(message: str) -> None:
 
 
 def run(*command: str | Path, env: dict[str, str] | None = None, timeout: float | None = TIMEOUT_S) -> str:
-    done = subprocess.run(command, env=env, timeout=timeout, capture_output=True, text=True)
+    done = subprocess.run(command, env=env, timeout=timeout, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise BenchError(f"{' '.join(map(str, command))} failed:\n{done.stdout}{done.stderr}")
     return done.stdout.strip()

@@ -14,12 +14,12 @@ from collections import defaultdict
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-from clusters import Cluster  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, log, run  # noqa: E402
-from security import Before, Plain  # noqa: E402
-from tailing import count_calls, new_cluster  # noqa: E402
-from workloads import KEYED_FLAGS, KEYED_RATE  # noqa: E402
+import franz
+from clusters import Cluster
+from harness import BIN, ROOT, BenchError, Result, cell, log, run
+from security import Before, Plain
+from tailing import count_calls, new_cluster
+from workloads import KEYED_FLAGS, KEYED_RATE
 
 BARE = "Bare program"
 CPU = "CPU, µs per record"

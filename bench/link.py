@@ -43,7 +43,7 @@ def listener_settings(port: int | str, peer_port: int | str) -> list[str]:
     ]
 
 
-def reflect(device: int, one_way_s: "Synchronized[float]") -> None:
+def reflect(device: int, one_way_s: Synchronized[float]) -> None:
     """Returns each packet after the delay, with its addresses swapped. That leaves its checksums valid."""
     held: deque[tuple[float, bytes]] = deque()
     while True:
@@ -57,7 +57,7 @@ def reflect(device: int, one_way_s: "Synchronized[float]") -> None:
             os.write(device, held.popleft()[1])
 
 
-def start_link(cleanup: ExitStack) -> "Synchronized[float]":
+def start_link(cleanup: ExitStack) -> Synchronized[float]:
     """Returns the one-way delay in seconds, which the caller may change."""
     device = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", b"far", IFF_TUN | IFF_NO_PI))

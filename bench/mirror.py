@@ -13,10 +13,10 @@ from contextlib import ExitStack
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-from clusters import PORTS_PER_CLUSTER, Cluster, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for  # noqa: E402
-from workloads import BULK_CPU, TAILED_RATE, bare_program, define_workloads  # noqa: E402
+import franz
+from clusters import PORTS_PER_CLUSTER, Cluster, SteleWithLibrdkafka, free_port_base
+from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for
+from workloads import BULK_CPU, TAILED_RATE, bare_program, define_workloads
 
 
 class Copy(SteleWithLibrdkafka):

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from harness import ROOT, BenchError, Result, cell, log, run  # noqa: E402
-from sizing import TOPIC_PARTITIONS, VOTERS, LargeCluster, create_topics, timed  # noqa: E402
+from harness import ROOT, BenchError, Result, cell, log, run
+from sizing import TOPIC_PARTITIONS, VOTERS, LargeCluster, create_topics, timed
 
 
 def create(cluster: LargeCluster, partitions: int) -> tuple[Result, list[int]]:

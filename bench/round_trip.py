@@ -35,7 +35,7 @@ def running_cluster(programs: Path, options: argparse.Namespace) -> Iterator[Ste
             cluster.kill_all()
 
 
-def measure(programs: Path, one_way_s: "Synchronized[float]", options: argparse.Namespace) -> dict[str, float]:
+def measure(programs: Path, one_way_s: Synchronized[float], options: argparse.Namespace) -> dict[str, float]:
     """Each delay gets a new cluster, because TCP's congestion control remembers a connection's shortest round trip."""
 
     def produce(cluster: SteleWithLibrdkafka, arguments: list[str]) -> Result:

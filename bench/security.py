@@ -13,9 +13,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, run, wait_for  # noqa: E402
-from workloads import BULK_CPU, REQUEST_CPU, define_workloads, is_noisy, is_warm, jit_share  # noqa: E402
+from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base
+from harness import BIN, ROOT, BenchError, Result, cell, run, wait_for
+from workloads import BULK_CPU, REQUEST_CPU, define_workloads, is_noisy, is_warm, jit_share
 
 ACLS = 10000
 ROWS = {"produce": BULK_CPU, "consume": BULK_CPU, "pipelined": REQUEST_CPU}
@@ -49,10 +49,10 @@ class Before(Plain):
 
 class WithAcls(Plain):
     name = "ACLs"
-    settings = [
+    settings = (
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow.everyone.if.no.acl.found=true",  # until the topics have ACLs
-    ]
+    )
 
     def start(self) -> None:
         """One prefixed ACL allows the client. Half of the others are prefixed too, and all resemble its topics."""

@@ -16,9 +16,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from clusters import Stele, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for  # noqa: E402
-from security import create_keystore  # noqa: E402
+from clusters import Stele, free_port_base
+from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for
+from security import create_keystore
 
 BURST_RECORDS, KEYED_PARTITIONS, BULK_PARTITIONS = 20, 100, 6
 VALUE = "x" * 1000
@@ -66,7 +66,7 @@ def measure_bulk(has_tls: bool, options: argparse.Namespace) -> Result:
     return {"CPU seconds per GB in and out": seconds / gigabytes, "Gbit/s in each direction": 8 * gigabytes / seconds}
 
 
-def feed(producer: "subprocess.Popen[bytes]", seconds: int, bursts: int) -> None:
+def feed(producer: subprocess.Popen[bytes], seconds: int, bursts: int) -> None:
     """A burst makes one request to each node, as with a client that sends all its batches when one has lingered."""
     assert producer.stdin
     began = time.monotonic()

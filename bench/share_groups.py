@@ -17,11 +17,11 @@ from functools import partial
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-import security  # noqa: E402
-from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log, number, run, without_pause  # noqa: E402
-from workloads import JIT_SHARE, Rows, jit_share  # noqa: E402
+import franz
+import security
+from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base
+from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log, number, run, without_pause
+from workloads import JIT_SHARE, Rows, jit_share
 
 CLIENT = ROOT / "build/bench-go/bench_share"
 BACKLOG_SECONDS = 1.5

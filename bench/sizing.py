@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any
 
 sys.dont_write_bytecode = True
-from clusters import Stele, free_port_base  # noqa: E402
-from harness import ROOT, BenchError, Result, log, number, run  # noqa: E402
+from clusters import Stele, free_port_base
+from harness import ROOT, BenchError, Result, log, number, run
 
 REPLICAS = 3
 VOTERS = 3
@@ -146,7 +146,8 @@ def main() -> None:
     # The files stay until the end, because ext4 creates files slowly for a minute after many were deleted.
     work = Path(tempfile.mkdtemp(prefix="sizing.", dir=options.dir)).resolve()
     try:
-        for options.nodes in options.node_counts:
+        for nodes in options.node_counts:
+            options.nodes = nodes
             for partitions in options.partitions:
                 title = f"{options.nodes} nodes, {partitions:,}"
                 log(title)

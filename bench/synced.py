@@ -17,17 +17,17 @@ from pathlib import Path
 from typing import Any
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-from clusters import Cluster, Kafka, Stele, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for  # noqa: E402
-from workloads import KEYED_FLAGS  # noqa: E402
+import franz
+from clusters import Cluster, Kafka, Stele, free_port_base
+from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for
+from workloads import KEYED_FLAGS
 
 JIT_SECONDS = 20
 WARMUP_SECONDS_PER_PARTITION = 0.003  # a partition's first writes sync more files
 
 
 class WithoutJournal(Stele):
-    settings = ["log.journal.bytes=0"]
+    settings = ("log.journal.bytes=0",)
 
 
 # By option: the heading, the system and the topic's settings.

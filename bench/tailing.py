@@ -17,13 +17,13 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-from clusters import Cluster, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, log, number, run, wait_for  # noqa: E402
-from security import Before, Plain  # noqa: E402
+import franz
+from clusters import Cluster, free_port_base
+from harness import BIN, ROOT, BenchError, Result, log, number, run, wait_for
+from security import Before, Plain
 
 CPU_RATE, CALLS_RATE = 200, 100  # records per second
-CALLS = "epoll_wait read write recvmsg sendmsg pread64 pwritev statx newfstatat openat close timerfd_settime".split()
+CALLS = ["epoll_wait", "read", "write", "recvmsg", "sendmsg", "pread64", "pwritev", "statx", "newfstatat", "openat", "close", "timerfd_settime"]
 ALL_CALLS = "raw_syscalls:sys_enter"
 LATENCY = "median latency, ms"
 
@@ -99,7 +99,7 @@ def main() -> None:
     calls = {f"{system.name}, {n:,}": measure(system, n, True, options) for n in options.calls for system in systems}
     if cpu:
         rows = {label: [1e6 * r["server_cpu"] / r["records"] for r in results] for label, results in cpu.items()}
-        first, last = list(rows.values())[0], list(rows.values())[-1]
+        first, last = next(iter(rows.values())), next(reversed(rows.values()))
         rows["Ratio"] = [many / few for few, many in zip(first, last, strict=True)]
         rows |= {f"{label}: {LATENCY}": [r["p50_ms"] for r in results] for label, results in cpu.items()}
         print_table(f"CPU µs per record at {CPU_RATE} records/s", [system.name for system in systems], rows)

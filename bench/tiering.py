@@ -21,11 +21,11 @@ from pathlib import Path
 from typing import Any
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-from clusters import Stele, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for, without_pause  # noqa: E402
-from slow_store import SlowStore  # noqa: E402
-from workloads import CONSUMER, LATENCY_RATE, define_workloads  # noqa: E402
+import franz
+from clusters import Stele, free_port_base
+from harness import BIN, ROOT, BenchError, Result, cell, log, run, wait_for, without_pause
+from slow_store import SlowStore
+from workloads import CONSUMER, LATENCY_RATE, define_workloads
 
 OBJECT_BYTES, RANGE_BYTES, PARALLEL_GETS = 64 << 20, 4 << 20, 8  # as a node uses them
 BUCKET = "logs"  # of seaweedfs.sh
@@ -53,7 +53,7 @@ class Bench:
         self.records = options.mb * 10**6 // 1024
         self.node_count = 0
 
-    def new_node(self, *settings: str, url: str | None = None) -> "Node":
+    def new_node(self, *settings: str, url: str | None = None) -> Node:
         """With an empty `url` the node has no bucket. By default it has a prefix of its own."""
         self.node_count += 1
         home = self.work / str(self.node_count)
@@ -66,7 +66,7 @@ class Bench:
         return node
 
     @contextmanager
-    def node(self, *settings: str, url: str | None = None, program: Path = Stele.program) -> Iterator["Node"]:
+    def node(self, *settings: str, url: str | None = None, program: Path = Stele.program) -> Iterator[Node]:
         node = self.new_node("remote.upload.interval.ms=1000", *settings, url=url)
         node.program = program
         node.start()
@@ -76,7 +76,7 @@ class Bench:
         shutil.rmtree(node.dir)
 
     @contextmanager
-    def store_apart(self, node: "Node") -> Iterator[None]:
+    def store_apart(self, node: Node) -> Iterator[None]:
         """Gives the store the last CPU, and the node and new clients the others, as if they were two machines."""
         script = os.getppid()  # seaweedfs.sh, whose other child is the store
         children = map(int, Path(f"/proc/{script}/task/{script}/children").read_text().split())

@@ -15,11 +15,11 @@ from contextlib import ExitStack
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-import security  # noqa: E402
-from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log  # noqa: E402
-from workloads import jit_share  # noqa: E402
+import franz
+import security
+from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base
+from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log
+from workloads import jit_share
 
 CLIENT = ROOT / "build/bench-go/bench_txn"
 SHAPES = [(1, 1), (1, 16), (16, 1), (16, 16)]  # producers, partitions

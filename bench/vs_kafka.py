@@ -12,12 +12,12 @@ from contextlib import ExitStack
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import franz  # noqa: E402
-import link  # noqa: E402
-from clusters import LIBRDKAFKA, PORTS_PER_CLUSTER, Cluster, Kafka, Nats, Stele, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, log, number, run  # noqa: E402
-from vs_kafka_report import Report, failover_row  # noqa: E402
-from workloads import FRANZ, IN_README, Workload, bare_program, define_workloads, is_noisy, is_warm, select_workloads  # noqa: E402
+import franz
+import link
+from clusters import LIBRDKAFKA, PORTS_PER_CLUSTER, Cluster, Kafka, Nats, Stele, SteleWithLibrdkafka, free_port_base
+from harness import BIN, ROOT, BenchError, Result, log, number, run
+from vs_kafka_report import Report, failover_row
+from workloads import FRANZ, IN_README, Workload, bare_program, define_workloads, is_noisy, is_warm, select_workloads
 
 
 class Before(SteleWithLibrdkafka):

@@ -62,7 +62,7 @@ void stele_node_asks_free(struct stele_node *node)
 bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERROR_TEXT_BYTES])
 {
     const struct stele_controller *control = &node->control;
-    const char *why = "";
+    const char *why = ""; /* NOLINT(clang-analyzer-deadcode.DeadStores): GCC cannot tell that every case sets it */
     if (node->context.phase <= STELE_PHASE_SERVING &&
         stele_quorum_loss_text(&node->context.quorum_loss, node->context.node_id, out_why))
         return false;

@@ -45,7 +45,7 @@ def header_text() -> str:
 
 
 def schema_text() -> str:
-    apis = re.findall(r"^STELE_API\((\d+),\s*(\w+),", (ROOT / "proto/api.def").read_text(), re.M)
+    apis = re.findall(r"^STELE_API\((\d+),\s*(\w+),", (ROOT / "proto/api.def").read_text(), re.MULTILINE)
     enums = {
         "ApiKey": [f"  API_{name} = {key};\n" for key, name in apis],
         "ErrorCode": [f"  ERR_{name} = {code}; // {text}\n" for name, code, text in read_errors() if code < FIRST_LOCAL],

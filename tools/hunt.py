@@ -20,11 +20,11 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-from hunt_failures import KILLED, MODES, judge, seed_options  # noqa: E402
-from hunt_process import Command, HuntError, Pool, Task  # noqa: E402
-from hunt_report import print_report, replay_command  # noqa: E402
-from hunt_shrink import Shrinker, obstacle  # noqa: E402
-from hunt_state import Kept, State  # noqa: E402
+from hunt_failures import KILLED, MODES, judge, seed_options
+from hunt_process import Command, HuntError, Pool, Task
+from hunt_report import print_report, replay_command
+from hunt_shrink import Shrinker, obstacle
+from hunt_state import Kept, State
 
 ROOT = Path(__file__).resolve().parent.parent
 FRESH_SEEDS = range(10**12, 10**13)  # no test uses these
@@ -215,7 +215,7 @@ def hunt(state: State, options: argparse.Namespace) -> None:
 
 # The command line.
 
-def number(kind: type[int] | type[float], least: float) -> Callable[[str], float]:
+def number(kind: type[int | float], least: float) -> Callable[[str], float]:
     def parse(text: str) -> float:
         try:
             if least <= (value := kind(text)) <= 10**18:
@@ -236,7 +236,7 @@ def mode_list(text: str) -> list[str]:
 
 def guard_number(text: str) -> int:
     listing = ROOT / "cluster-tests/sim/mutations.txt"
-    if text.removeprefix("M") not in re.findall(r"^M(\d+) ", listing.read_text(), re.M):
+    if text.removeprefix("M") not in re.findall(r"^M(\d+) ", listing.read_text(), re.MULTILINE):
         raise argparse.ArgumentTypeError(f"{listing} has no guard '{text}'")
     return int(text.removeprefix("M"))
 

@@ -77,13 +77,13 @@ def placed(message: str) -> Failure:
 
 
 def sanitizer_failure(text: str) -> Failure | None:
-    if match := re.search(r"^(\S+): runtime error: (.*)", text, re.M):
+    if match := re.search(r"^(\S+): runtime error: (.*)", text, re.MULTILINE):
         return Failure(f"UndefinedBehaviorSanitizer: {match[1]}: {match[2]}",
                        placed(f"UndefinedBehaviorSanitizer: {match[1]}").group)
     match = re.search(r"ERROR: (\w+Sanitizer): (detected memory leaks|attempting \S+|\S+)", text)
     if not match:
         return None
-    frames = re.findall(r"^ +#\d+ \S+ +(?:in (\S+)|\(\S*?([^\s/]+)\))", text[match.end():], re.M)
+    frames = re.findall(r"^ +#\d+ \S+ +(?:in (\S+)|\(\S*?([^\s/]+)\))", text[match.end():], re.MULTILINE)
     names = (function or offset for function, offset in frames)
     callers = [name for name in names if not re.search(r"^__|^(mem|str)[a-z]+$|alloc|resize|^free$|^sim_grow$", name)]
     message = f"{match[1]}: {match[2]} in {', '.join(callers[:2]) or 'an unknown function'}"
@@ -102,9 +102,9 @@ def judge(argv: list[str], result: Result) -> Failure | None:
     text = result.stderr
     if match := MACHINE_ERROR.search(text):
         raise HuntError(f"this machine cannot run {shlex.join(argv)}: {match[0]}")
-    if match := re.search(r"^stele: broken invariant: (.*)", text, re.M):
+    if match := re.search(r"^stele: broken invariant: (.*)", text, re.MULTILINE):
         return placed(f"assertion: {match[1]}")
-    if match := re.search(r"^FAILED at .*?, hash \w+: (.*)", text, re.M):  # a leak report follows it under ASan
+    if match := re.search(r"^FAILED at .*?, hash \w+: (.*)", text, re.MULTILINE):  # a leak report follows it under ASan
         return worded(match[1])
     if failure := sanitizer_failure(text):
         return failure
@@ -112,13 +112,13 @@ def judge(argv: list[str], result: Result) -> Failure | None:
         return worded(HANG + result.hang)
     if "went two ways" in text:
         return worded(f"{NOT_DETERMINISTIC}two runs of the seed have different hashes")
-    if match := re.search(r"^ended by signal (\d+)$", text, re.M):
+    if match := re.search(r"^ended by signal (\d+)$", text, re.MULTILINE):
         return signal_failure(int(match[1]))
     if result.code < 0:
         return signal_failure(-result.code)
-    if re.search(r"^it does not come to an end$", text, re.M):
+    if re.search(r"^it does not come to an end$", text, re.MULTILINE):
         return signal_failure(signal.SIGXCPU)
-    if result.code == 0 and re.search(r"^seed \d+: hash ", result.stdout, re.M):
+    if result.code == 0 and re.search(r"^seed \d+: hash ", result.stdout, re.MULTILINE):
         return None
     lines = text.strip().splitlines()
     if result.code == 1 and lines:

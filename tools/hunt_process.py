@@ -39,7 +39,7 @@ class Result:
     hang: str = ""  # why the pool ended it
 
 
-Task = Generator[Command, Result, None]
+Task = Generator[Command, Result]
 
 
 def group_usage(group: int) -> tuple[float, bool]:
@@ -73,7 +73,8 @@ class Process:
         argv = ["chrt", "--idle", "0", *command.argv]
         try:
             self.popen = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                          stderr=subprocess.PIPE, env=environment, preexec_fn=prepare)
+                                          stderr=subprocess.PIPE, env=environment,
+                                          preexec_fn=prepare)  # noqa: PLW1509 - the hunt has no threads
         except (OSError, subprocess.SubprocessError) as error:
             raise HuntError(f"cannot run {command.argv[0]} at idle priority: {error}") from error
         assert self.popen.stdout and self.popen.stderr

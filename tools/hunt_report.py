@@ -64,8 +64,8 @@ def print_report(state: State, *, shows_all: bool) -> int:
     for number, key in enumerate(modes, 1):
         failures = [failure for failure in kept if failure.key == key]
         lines += ["", f"Group {number}: {key}",
-                  f"  {modes[key].total()} failed; modes: {', '.join(f'{m} {n}' for m, n in modes[key].items())}; "
-                  f"commits: {', '.join(f'{c} {n}' for c, n in commits[key].items())}"]
+                  (f"  {modes[key].total()} failed; modes: {', '.join(f'{m} {n}' for m, n in modes[key].items())}; "
+                   f"commits: {', '.join(f'{c} {n}' for c, n in commits[key].items())}")]
         for failure in failures if shows_all else [best(failures)]:
             lines += example(state, failure)
         if len(failures) > 1 and not shows_all:

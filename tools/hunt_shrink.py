@@ -63,7 +63,7 @@ class Shrinker:
                 "--seed", str(self.failure.seed), "--shrink", "--seconds", str(seconds)]
         result = yield Command(argv, seconds + self.run_limit)
         self.cpu += result.cpu
-        counts = re.findall(r"^(\d+) lines fail", result.stderr, re.M)
+        counts = re.findall(r"^(\d+) lines fail", result.stderr, re.MULTILINE)
         if result.code != 1 or not counts:
             self.give_up("a try did not end" if result.hang else f"--shrink exited with {result.code}")
             return
@@ -81,7 +81,7 @@ class Shrinker:
     def try_list(self, faults: str) -> Generator[Command, Result, bool]:
         result = yield from self.replay(faults)
         if result:  # a listed fault that came after the failure is not printed, and so is dropped too
-            self.faults = {int(match[1]): match[0] for match in re.finditer(r"^fault (\d+) .*", result.stdout, re.M)}
+            self.faults = {int(match[1]): match[0] for match in re.finditer(r"^fault (\d+) .*", result.stdout, re.MULTILINE)}
         return result is not None
 
     def leave_out(self, numbers: list[int]) -> Generator[Command, Result, bool]:

@@ -21,6 +21,7 @@ for argument; do
     fi
 done
 cd "$root"
+PATH=$root/build/toolchain/bin:$PATH
 state=build/lint venv=build/lint-venv node_tools=build/lint-node exempt_list=tools/lint-exempt.txt
 status=0
 
@@ -37,7 +38,8 @@ mapfile -d '' files <"$state/files"
 if [ ${#named[@]} -gt 0 ]; then
     files=("${named[@]}")
 elif $only_changed && [ -f "$state/passed" ] &&
-    [ -z "$(find tools/{lint.sh,tidy.py,eslint.config.cjs,checkstyle.xml} .clang-{format,tidy} .prettierrc.json -cnewer "$state/passed")" ]; then
+    [ -z "$(find tools/{lint.sh,lint-requirements.txt,tidy.py,eslint.config.cjs,checkstyle.xml} .clang-{format,tidy} \
+        .prettierrc.json ruff.toml -cnewer "$state/passed")" ]; then
     # The change time also catches a file that was renamed.
     mapfile -d '' files < <(find "${files[@]}" -maxdepth 0 -cnewer "$state/passed" -print0 2>/dev/null)
 fi
@@ -74,14 +76,12 @@ each() {
     [ $# -eq 0 ] || printf '%s\0' "$@" | xargs -0 -P "$(nproc)" -n "$batch" "${command[@]}" || status=1
 }
 
-if [ ${#python[@]} -gt 0 ] && [ ! -x "$venv/bin/mypy" ]; then
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet ruff==0.6.9 mypy==1.11.2
-fi
-if [ ${#web[@]} -gt 0 ] && [ ! -x "$node_tools/node_modules/.bin/tsc" ]; then
+[ ${#python[@]} -eq 0 ] || tools/venv.sh "$venv" tools/lint-requirements.txt
+node_packages=(eslint@10.17.0 @eslint/js@10.0.1 prettier@3.10.3 typescript@7.1.2)
+if [[ ${#web[@]} -gt 0 && $(cat "$node_tools/installed" 2>/dev/null) != "${node_packages[*]}" ]]; then
     mkdir -p "$node_tools"
-    npm install --silent --prefix "$node_tools" --ignore-scripts --no-audit --no-fund \
-        eslint@9.39.1 @eslint/js@9.39.1 prettier@3.6.2 typescript@5.9.3
+    npm install --silent --prefix "$node_tools" --ignore-scripts --no-audit --no-fund "${node_packages[@]}"
+    echo "${node_packages[*]}" >"$node_tools/installed"
 fi
 
 each 100 clang-format --dry-run --Werror -- "${formatted[@]}"

@@ -20,10 +20,12 @@ from pathlib import Path
 
 # The static analyzer doubles the cost of a source file.
 ANALYZED_ON_REQUEST = re.compile(r"^(cluster-tests|bench)/|/test/")
+GCC_ONLY_OPTIONS = {"-fzero-init-padding-bits=all"}
 COMPILER_OPTIONS = [
     "-fno-caret-diagnostics",
     "-Wno-error",  # as with the analyzer; .clang-tidy makes every warning an error
     "-D__clang_analyzer__",  # clang-tidy defines it, so the search for includes must too
+    "-D__builtin_c23_va_start=__builtin_va_start",  # the analyzer does not know that the first starts a va_list
     # With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
     *("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=20000"),
 ]
@@ -42,7 +44,7 @@ class CompileFlags:
         """A file that the build does not compile gets the flags of the nearest one, and every include directory."""
         if file in self._commands:
             words = shlex.split(self._commands[file])
-            return words[1 : words.index("-o")]
+            return [word for word in words[1 : words.index("-o")] if word not in GCC_ONLY_OPTIONS]
         nearest = max(self._commands, key=lambda other: (len(os.path.commonprefix([file, other])), other))
         return self.of(nearest) + self._all_includes
 
@@ -102,9 +104,9 @@ def main() -> int:
     database = options.build / "compile_commands.json"
     if not database.is_file():
         sys.exit(f"there is no {database}; run tools/test.sh dev-build")
-    program = shutil.which("clang-tidy")
+    program = shutil.which("clang-tidy-22")
     if program is None:
-        sys.exit("needs clang-tidy; run tools/deps.sh lint")
+        sys.exit("needs clang-tidy-22; run tools/deps.sh lint")
 
     tidy = Tidy(Path(program).resolve(), CompileFlags(database), options.analyze_all)
     counts: Counter[str] = Counter()

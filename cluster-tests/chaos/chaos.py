@@ -158,7 +158,7 @@ def main() -> int:
         events = history.Reader(options.recheck / "history.jsonl").read()
         return conclude(events, checker.check(events), options.recheck)
     if importlib.util.find_spec("confluent_kafka") is None:
-        print("needs python3-confluent-kafka; run tools/deps.sh chaos")
+        print("needs confluent_kafka; run tools/deps.sh chaos")
         return SKIPPED
     print(f"seed {options.seed}" + (f", STELE_SHAPE={shape.NAME}" if shape.NAME else ""), flush=True)
     try:

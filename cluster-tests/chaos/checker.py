@@ -9,7 +9,7 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from history import (
     Ack,
@@ -34,7 +34,6 @@ from history import (
     Topic,
 )
 
-E = TypeVar("E")
 Place = tuple[str, int, int]  # topic, partition, offset
 
 
@@ -107,7 +106,7 @@ class Index:
             elif record in self.places:
                 self.acked_places[record] = max(self.places[record])
 
-    def all(self, kind: type[E]) -> list[E]:
+    def all[E](self, kind: type[E]) -> list[E]:
         return self._by_type[kind]
 
     def received(self) -> list[Read | Job | Stored]:

@@ -11,6 +11,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import greeting
@@ -89,7 +90,7 @@ class Client:
             self.history.flush()
             sent += len(batch)
             for arguments in batch:
-                self.attempt(lambda: producer.send(*arguments))
+                self.attempt(partial(producer.send, *arguments))
             while (left := now + TICK_S - time.monotonic()) > 0:
                 producer.poll(left)
         while producer.pending():
@@ -133,7 +134,7 @@ class Client:
                     time.sleep(TICK_S)  # A library can repeat an error at once.
             if positions:
                 commit_count += 1
-                self.attempt(lambda: read_back_and_commit(f"{self.name}:{commit_count}"))
+                self.attempt(partial(read_back_and_commit, f"{self.name}:{commit_count}"))
             self.history.flush()
 
     def work(self, group: str, topics: list[str], seed: int) -> None:
@@ -160,7 +161,7 @@ class Client:
                 key = None if message.key is None else message.key.decode(errors="replace")
                 content = (message.record, *place, key, crc(message.value))
                 self.history.add(Job(start, time.monotonic(), job_ids[place], verdict, *content))
-                self.attempt(lambda: worker.acknowledge(place, verdict))  # This sends nothing.
+                self.attempt(partial(worker.acknowledge, place, verdict))  # This sends nothing.
             held.clear()
             self.history.flush()
             self.attempt(worker.commit)
@@ -170,7 +171,7 @@ class Client:
         served = 0
         while not self.is_stopping:
             for address in self.bootstrap.split(","):
-                served += self.attempt(lambda: greeting.greet(address))
+                served += self.attempt(partial(greeting.greet, address))
             self.history.flush()
             time.sleep(GREETING_INTERVAL_S)
         if served == 0:

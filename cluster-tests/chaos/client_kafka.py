@@ -5,7 +5,6 @@ from collections.abc import Callable
 from typing import Any
 
 import confluent_kafka as kafka  # type: ignore
-
 from client_api import PROPERTIES, ClientError, FinalError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
 
 SETTINGS = {

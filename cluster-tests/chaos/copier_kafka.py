@@ -9,9 +9,9 @@ import signal
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 
 import confluent_kafka as kafka  # type: ignore
-
 from client_api import ClientError
 from client_kafka import SETTINGS, checked
 
@@ -52,7 +52,7 @@ class Copier:
             ends = {each.partition(): each.offset() + 1 for each in messages}
             offsets = [kafka.TopicPartition(self.source, *end) for end in ends.items()]
             group = self.consumer.consumer_group_metadata()
-            repeat(lambda: producer.send_offsets_to_transaction(offsets, group, CALL_S))
+            repeat(partial(producer.send_offsets_to_transaction, offsets, group, CALL_S))
             if self.rng.randrange(100) < self.abort_percent:
                 producer.flush(CALL_S)  # so that there is something to undo
                 repeat(lambda: producer.abort_transaction(CALL_S))

@@ -22,7 +22,7 @@ def planned_restarts(cluster: Cluster) -> None:
     cluster.create_topic("jobs", 3)
     sent: list[str] = []
 
-    def start_worker() -> "subprocess.Popen[Any]":
+    def start_worker() -> subprocess.Popen[Any]:
         return cluster.spawn(cluster.command("consume", "jobs", "--share-group", "workers", "--exec", f"{JOB} {done}"))
 
     def group() -> Any:

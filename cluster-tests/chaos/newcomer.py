@@ -10,15 +10,14 @@ import importlib
 import sys
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from client_api import ClientError, Consumer, FinalError, Partition, Producer
 
 POLL_S = 0.1
-T = TypeVar("T")
 
 
-def retried(operation: Callable[[], T]) -> T:
+def retried[T](operation: Callable[[], T]) -> T:
     """libstele's blocking calls give up after their request timeout. A final error ends the process."""
     while True:
         try:

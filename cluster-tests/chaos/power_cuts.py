@@ -13,7 +13,6 @@ import time
 from typing import Any
 
 import confluent_kafka as kafka  # type: ignore
-
 from harness import Cluster, Feature, run_test, wait_for
 from harness.common import run
 

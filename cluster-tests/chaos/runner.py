@@ -163,7 +163,8 @@ class Runner:
         stele("acl", "add", "--allow", user, "--producer", "--consumer", *prefixes)
         stele("quota", "set", "--user", user, "--produce", "10MiB", "--consume", "10MiB")
         for node in self._cluster.nodes:
-            wait_for(f"the user at {node}", lambda: self._cluster.json("quota", "list", via=node.address)["quotas"])
+            via = node.address
+            wait_for(f"the user at {node}", lambda via=via: self._cluster.json("quota", "list", via=via)["quotas"])
         self._workload.client_properties = self._cluster.sasl_properties(user, password)
 
     def _find_target(self, role: str, partition: int) -> Node:

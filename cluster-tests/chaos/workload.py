@@ -262,6 +262,6 @@ def stop(clients: dict[str, subprocess.Popen[bytes]], timeout: float) -> None:
     for client in clients.values():
         client.terminate()
     for name, client in list(clients.items()):
-        wait_for(f"the exit of {name}", lambda: client.poll() is not None, timeout)
+        wait_for(f"the exit of {name}", lambda client=client: client.poll() is not None, timeout)
         if clients.pop(name).returncode != 0:
             raise Failure(f"{name} exited with {client.returncode}")

@@ -14,7 +14,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from harness import Cluster, run_test
 from harness.registry import Registry, avro_record
 
-RECORDS = int(os.environ.get("RECORDS", 1000000))
+RECORDS = int(os.environ.get("RECORDS", "1000000"))
 ORDER = avro_record(
     "Order", id="long", customer="string", total="double", note=["null", "string"],
     state={"type": "enum", "name": "State", "symbols": ["NEW", "PAID"]},

@@ -36,7 +36,7 @@ async function main() {
   await assert.rejects(fenced.commit(), { type: 'INVALID_PRODUCER_EPOCH' });
   await last.commit();
   const input = readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]();
-  for (let value; (value = (await input.next()).value); ) {
+  for (let value; (value = (await input.next()).value);) {
     const transaction = await write(second, value);
     console.log(value);
     await input.next();

@@ -52,7 +52,7 @@ def main() -> None:
                 producers[label] = open_producer(servers, token)
             producers[label]()
             print("ok", flush=True)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - the caller judges the error
             print(repr(error), flush=True)
     os._exit(0)
 

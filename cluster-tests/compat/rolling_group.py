@@ -21,7 +21,7 @@ from confluent_kafka.admin import AdminClient
 
 SERVERS, TOPIC, ASSIGNOR, MEMBERSHIP, COORDINATOR_PID = sys.argv[1:]
 MEMBERS, PARTITIONS = 3, 6
-owners: dict[int, "Member"] = {}
+owners: dict[int, Member] = {}
 read: set[bytes] = set()
 read_ends: dict[int, int] = {}  # the offset after the last record read, by partition
 committed: dict[int, int] = {}  # the last offset whose commit was acknowledged

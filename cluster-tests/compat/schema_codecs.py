@@ -13,13 +13,24 @@ import uuid
 
 import avro.io
 import avro.schema
-from google.protobuf import any_pb2, duration_pb2, empty_pb2, field_mask_pb2, struct_pb2, timestamp_pb2, wrappers_pb2
-from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
+from google.protobuf import (
+    any_pb2,
+    descriptor_pb2,
+    descriptor_pool,
+    duration_pb2,
+    empty_pb2,
+    field_mask_pb2,
+    json_format,
+    message_factory,
+    struct_pb2,
+    timestamp_pb2,
+    wrappers_pb2,
+)
 from google.type import color_pb2, datetime_pb2, money_pb2, phone_number_pb2, postal_address_pb2
 from harness import run_test
 from harness.registry import Registry, avro_record, bytes_of, read_rows, write_bytes
 
-SEEDS, VALUES = int(os.environ.get("SEEDS", 200)), 10
+SEEDS, VALUES = int(os.environ.get("SEEDS", "200")), 10
 Field = descriptor_pb2.FieldDescriptorProto
 decimal.getcontext().prec = 100
 
@@ -67,7 +78,7 @@ class Avro:
 
     def draw_type(self, kind, depth):
         rng = self.rng
-        kinds = "null boolean int long float double bytes string enum fixed".split() + ["array", "map", "record"] * (
+        kinds = ["null", "boolean", "int", "long", "float", "double", "bytes", "string", "enum", "fixed"] + ["array", "map", "record"] * (
             depth < 3
         )
         name = f"{rng.choice(['a', 'a.b'])}.T{rng.getrandbits(40)}"
@@ -120,7 +131,7 @@ class Avro:
         if logical == "date":
             return moment.date(), moment.date().isoformat()
         if "timestamp" in logical:
-            return moment.replace(tzinfo=datetime.timezone.utc), iso(moment) + "Z"
+            return moment.replace(tzinfo=datetime.UTC), iso(moment) + "Z"
         return moment.time(), iso(moment.time())
 
     def draw_datum(self, schema, depth):
@@ -130,7 +141,8 @@ class Avro:
             return self.draw_logical(schema, schema.props["logicalType"])
         if kind == "union":
             index = rng.randrange(len(schema.schemas)) if depth < 5 else 0
-            branch, kinds = schema.schemas[index], sum(map(self.json_kinds, schema.schemas), [])
+            branch = schema.schemas[index]
+            kinds = [kind for each in schema.schemas for kind in self.json_kinds(each)]
             datum, shown = self.draw_datum(branch, depth + 1)
             is_bare = shown is None or len(set(kinds)) == len(kinds)
             return (index, datum), shown if is_bare else {getattr(branch, "fullname", branch.type): shown}
@@ -172,9 +184,9 @@ class Avro:
 
 class Protobuf:
     indexes = b"\0"
-    MODULES = [any_pb2, duration_pb2, empty_pb2, field_mask_pb2, struct_pb2, timestamp_pb2, wrappers_pb2,
-               color_pb2, datetime_pb2, money_pb2, phone_number_pb2, postal_address_pb2]  # fmt: skip
-    KEYS = [3, 4, 5, 6, 7, 8, 9, 13, 15, 16, 17, 18]
+    MODULES = (any_pb2, duration_pb2, empty_pb2, field_mask_pb2, struct_pb2, timestamp_pb2, wrappers_pb2,
+               color_pb2, datetime_pb2, money_pb2, phone_number_pb2, postal_address_pb2)  # fmt: skip
+    KEYS = (3, 4, 5, 6, 7, 8, 9, 13, 15, 16, 17, 18)
 
     def __init__(self, rng, registry, subject):
         self.rng = rng

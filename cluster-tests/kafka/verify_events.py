@@ -5,6 +5,7 @@ verify_events.py STORED PRODUCER_EVENTS CONSUMER_EVENTS...    STORED has the lin
 
 import json
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 Record = tuple[int, int, int]
@@ -24,7 +25,7 @@ def main(stored_path: str, produced_path: str, *consumed_paths: str) -> None:
     assert acknowledged, "nothing was acknowledged"
     assert acknowledged <= set(stored), f"lost: {sorted(acknowledged - set(stored))[:10]}"
     assert sorted(value for _, _, value in stored) == list(range(len(stored))), "a value is missing or stored twice"
-    for before, after in zip(stored, stored[1:]):
+    for before, after in pairwise(stored):
         assert before[0] != after[0] or before[2] < after[2], f"{after} is stored after {before}"
     for path in consumed_paths:  # a consumer may read a record again after a rebalance
         consumed = records(path, "record_data")

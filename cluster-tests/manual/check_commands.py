@@ -81,7 +81,7 @@ def stele_options() -> dict[str, set[str]]:
     own, common = manual.split(".SH OPTIONS OF EVERY COMMAND")
     options = {}
     for section in own.split(".SS stele ")[1:]:
-        lines = re.findall(r"^\.B -.*|also spelled .*", section + common, re.M)
+        lines = re.findall(r"^\.B -.*|also spelled .*", section + common, re.MULTILINE)
         options[section.split("\n")[0]] = set(re.findall(r"(?<= )--?[A-Za-z][\w-]*", " ".join(lines)))
     return options
 

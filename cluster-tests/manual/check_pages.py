@@ -27,11 +27,11 @@ def read(path: Path | str) -> str:
 
 
 def prose(page: Path) -> str:
-    return re.sub(r"^ *```.*?^ *```", "", read(page), flags=re.M | re.S)
+    return re.sub(r"^ *```.*?^ *```", "", read(page), flags=re.MULTILINE | re.DOTALL)
 
 
 def anchors(page: Path) -> set[str]:
-    headings = re.findall(r"^#+ (.*)", prose(page), re.M)
+    headings = re.findall(r"^#+ (.*)", prose(page), re.MULTILINE)
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
@@ -65,9 +65,9 @@ def broken_references() -> Iterator[str]:
 
 def undefined_labels() -> Iterator[str]:
     """A table row that starts with a label, or with a range such as B67-B72, defines it. So does a mutation's line."""
-    defined = set(re.findall(r"^M\d+\b", read("cluster-tests/sim/mutations.txt"), re.M))
+    defined = set(re.findall(r"^M\d+\b", read("cluster-tests/sim/mutations.txt"), re.MULTILINE))
     for page in PAGES:
-        for kind, first, last in re.findall(r"^\| ([A-Z]+)(\d+)(?:-[A-Z]+(\d+))? \|", read(page), re.M):
+        for kind, first, last in re.findall(r"^\| ([A-Z]+)(\d+)(?:-[A-Z]+(\d+))? \|", read(page), re.MULTILINE):
             defined.update(f"{kind}{n:0{len(first)}}" for n in range(int(first), int(last or first) + 1))
     files = ["*.c", "*.h", "*.def", "*.proto", "*.script", "*.sh", "*CMakeLists.txt", "*.cmake"]
     for pattern in (LABEL, r"STELE_GUARD\([0-9]+\)"):
@@ -81,7 +81,7 @@ def undefined_labels() -> Iterator[str]:
 def proto_fields(text: str) -> dict[tuple[str, str], tuple[str, ...]]:
     """Maps (message, field) to its number, cardinality, type and default."""
     fields: dict[tuple[str, str], tuple[str, ...]] = {}
-    for message, body in re.findall(r"^message (\w+) \{(.*?)^\}", re.sub(r"//.*", "", text), re.M | re.S):
+    for message, body in re.findall(r"^message (\w+) \{(.*?)^\}", re.sub(r"//.*", "", text), re.MULTILINE | re.DOTALL):
         for rule, kind, name, number, options in re.findall(r"(optional|repeated) (\w+) (\w+) = (\d+)([^;]*);", body):
             fields[message, name] = (number, rule, kind, *re.findall(r"default = (-?\w+)", options))
     return fields
@@ -94,28 +94,28 @@ def protocol_differences() -> Iterator[str]:
         if fields.get(key) != field:
             yield f"protocol.md: {'.'.join(key)} differs from proto/stele.proto"
 
-    apis = re.findall(r"^STELE_API\((\d+),\s*\w+,\s*(\w+),\s*(\d+),\s*(\d+)", read("proto/api.def"), re.M)
+    apis = re.findall(r"^STELE_API\((\d+),\s*\w+,\s*(\w+),\s*(\d+),\s*(\d+)", read("proto/api.def"), re.MULTILINE)
     expected = {
         f"| {key} | `{body}` | {fields['Request', body][0]} | {low if low == high else f'{low}-{high}'} |"
         for key, body, low, high in apis
     }
-    listed = set(re.findall(r"^\| \d+ \| `[a-z_]+` \| \d+ \| [\d-]+ \|", page, re.M))
+    listed = set(re.findall(r"^\| \d+ \| `[a-z_]+` \| \d+ \| [\d-]+ \|", page, re.MULTILINE))
     yield from (f"protocol.md: the API table lacks the row {row}" for row in sorted(expected - listed))
     yield from (f"protocol.md: proto/api.def has no API for the row {row}" for row in sorted(listed - expected))
 
-    for code, name in re.findall(r"^\| (\d+) \| `([A-Z_]+)` \|", page, re.M):
+    for code, name in re.findall(r"^\| (\d+) \| `([A-Z_]+)` \|", page, re.MULTILINE):
         if f"STELE_ERR({name}, {code}," not in read("base/err.def"):
             yield f"protocol.md: error {code} {name} differs from base/err.def"
 
 
 def kafka_api_differences() -> Iterator[str]:
-    served = re.findall(r"^KAFKA_HANDLER\(\w+, (\w+)\)", read("node/kafka/kafka_handlers.def"), re.M)
+    served = re.findall(r"^KAFKA_HANDLER\(\w+, (\w+)\)", read("node/kafka/kafka_handlers.def"), re.MULTILINE)
     expected = {
         f"| {key} | {name.title().replace('_', '')} | {low if low == high else f'{low}-{high}'} |"
-        for key, name, low, high in re.findall(r"^api (\d+) (\w+) (\d+)-(\d+)", read("proto/kafka/messages.schema"), re.M)
+        for key, name, low, high in re.findall(r"^api (\d+) (\w+) (\d+)-(\d+)", read("proto/kafka/messages.schema"), re.MULTILINE)
         if name in served
     }
-    listed = set(re.findall(r"^\| \d+ \| \w+ \| [\d-]+ \|", read("docs/kafka-compatibility.md"), re.M))
+    listed = set(re.findall(r"^\| \d+ \| \w+ \| [\d-]+ \|", read("docs/kafka-compatibility.md"), re.MULTILINE))
     yield from (f"kafka-compatibility.md: the API table lacks the row {row}" for row in sorted(expected - listed))
     yield from (f"kafka-compatibility.md: no node serves {row}" for row in sorted(listed - expected))
 
@@ -124,7 +124,7 @@ def recovery_case_differences() -> Iterator[str]:
     rows = re.findall(r'ROW\(\w+, +"([a-z-]+)", +"[01-]+", +(\w+)\)', read("storage/recovery/recover_table.c"))
     logged = {name for name, action in rows if action not in ("KEEP", "CREATE")}
     table = read("docs/corruption.md").partition("## Recovery cases")[2].partition("\n## ")[0]
-    listed = {name for cell in re.findall(r"^\| (`.*?) \|", table, re.M) for name in re.findall("`(.*?)`", cell)}
+    listed = {name for cell in re.findall(r"^\| (`.*?) \|", table, re.MULTILINE) for name in re.findall("`(.*?)`", cell)}
     yield from (f"corruption.md and recover_table.c differ in the case {name}" for name in sorted(logged ^ listed))
 
 
@@ -134,10 +134,10 @@ def vanished_messages() -> Iterator[str]:
     strings = []
     for name in subprocess.check_output(["git", "ls-files", *patterns], cwd=ROOT, text=True).splitlines():
         # Comments and character constants are matched only to skip them. Adjacent literals are one string.
-        for run in re.findall(rf"/\*.*?\*/|'(?:\\.|[^'\\])'|((?:{C_STRING}(?:\s|\\\n|PRI\w+)*)+)", read(name), re.S):
+        for run in re.findall(rf"/\*.*?\*/|'(?:\\.|[^'\\])'|((?:{C_STRING}(?:\s|\\\n|PRI\w+)*)+)", read(name), re.DOTALL):
             strings.append("".join(literal[1:-1] for literal in re.findall(C_STRING, run)))
     source = "\n".join(strings)
-    tables = re.findall(r"^\| `steled?` says \|.*\n\|[-|]+\n((?:\|.*\n)+)", read("docs/errors.md"), re.M)
+    tables = re.findall(r"^\| `steled?` says \|.*\n\|[-|]+\n((?:\|.*\n)+)", read("docs/errors.md"), re.MULTILINE)
     if not tables:
         yield "errors.md: no table of Stele's messages"
     for row in "".join(tables).splitlines():

@@ -52,7 +52,7 @@ def objects(directory: Path) -> dict[Path, bytes]:
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
-def copier(cluster: Cluster, *options: str) -> "subprocess.Popen[bytes]":
+def copier(cluster: Cluster, *options: str) -> subprocess.Popen[bytes]:
     command = [cluster.programs / "copy_once", cluster.bootstrap, "orders", "copies", "copiers", "copier"]
     options += "--records", "10", "--abort-percent", "25", "-X", "fetch.max.wait.ms=10", "-X", "session.timeout.ms=3000"
     return cluster.spawn([*command, *options], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "docs"))
-from protocol_client import Connection, blob, sint  # noqa: E402
+from protocol_client import Connection, blob, sint
 
 OFFSET_COMMIT = (8, 132)
 

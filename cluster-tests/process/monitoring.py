@@ -61,7 +61,7 @@ def metrics_exist(cluster: Cluster) -> None:
     producer.stdin.flush()
 
     def has_all() -> bool:
-        if missing := used - set(re.findall(r"^\w+", cluster[1].get("/metrics")[1], re.M)):
+        if missing := used - set(re.findall(r"^\w+", cluster[1].get("/metrics")[1], re.MULTILINE)):
             raise Failure(f"/metrics lacks {sorted(missing)}")
         return True
 

@@ -8,7 +8,7 @@ from newcomers import PARTITIONS, TOPIC, Newcomers
 
 def clients_start_without_a_quorum(cluster: Cluster) -> None:
     if importlib.util.find_spec("confluent_kafka") is None:
-        raise Unavailable("needs python3-confluent-kafka; run tools/deps.sh chaos")
+        raise Unavailable("needs confluent_kafka; run tools/deps.sh chaos")
     newcomers = Newcomers(cluster, cluster.work)
     newcomers.create_topic()
     cluster.stele("consume", TOPIC, "--group", "first", "--to", "end")  # creates __consumer_offsets
@@ -20,7 +20,7 @@ def clients_start_without_a_quorum(cluster: Cluster) -> None:
     cluster[1].kill()
     cluster[2].kill()
     for node in brokers:
-        wait_for(f"{node} to miss the quorum", lambda: "\nstele_quorum_lost 1\n" in node.get("/metrics")[1])
+        wait_for(f"{node} to miss the quorum", lambda node=node: "\nstele_quorum_lost 1\n" in node.get("/metrics")[1])
     newcomers.start({})
     newcomers.wait(60, "without a quorum")
 

@@ -13,7 +13,7 @@ from harness.release import RELEASE_0_3, build_steled
 PROCEDURES = {
     section.split("\n")[0]: [re.sub(r"\s+#.*", "", line) for block in blocks for line in block.splitlines()]
     for section in (ROOT / "docs/operations.md").read_text().split("\n### ")
-    if (blocks := re.findall(r"<!-- procedure -->\n```sh\n(.*?)```", section, re.S))
+    if (blocks := re.findall(r"<!-- procedure -->\n```sh\n(.*?)```", section, re.DOTALL))
 }
 RECORDS = [f"{n:01000}" for n in range(1000)]
 

@@ -51,7 +51,7 @@ def clients_are_slowed_and_lose_nothing(cluster):
         # The first second's worth is free, and the last response is paid for afterwards.
         assert time.monotonic() - began > len(LINES) / RATE - 2.5, command
     metrics = cluster.leader("kafka").get("/metrics")[1]
-    assert re.search(r"^stele_quota_delayed_requests_total [1-9]", metrics, re.M)
+    assert re.search(r"^stele_quota_delayed_requests_total [1-9]", metrics, re.MULTILINE)
 
 
 run_test(quotas_are_managed_and_kept, clients_are_slowed_and_lose_nothing)

@@ -25,7 +25,8 @@ def retry_is_recognized_after_a_flood_and_a_failover(cluster: Cluster):
         assert [send(cluster, records) for records in (wire.batch(1 << 40, 0), steady)] == [0, 1]
         assert greedy.exceed("producers")
         for node in cluster.nodes:
-            wait_for(f"the budget of {node}", lambda: used_bytes(node, "producers") <= greedy.budgets["producers"])
+            budget = greedy.budgets["producers"]
+            wait_for(f"the budget of {node}", lambda node=node, budget=budget: used_bytes(node, "producers") <= budget)
         leader.kill()
         assert send(cluster, steady) == 1
         leader.start()

@@ -2,7 +2,6 @@ import socket
 import struct
 
 import confluent_kafka as kafka
-
 from harness import Feature, run_test, wait_for
 
 RECORDS = "\n".join(f"{number:01000}" for number in range(40000))

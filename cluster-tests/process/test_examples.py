@@ -125,7 +125,7 @@ def released_examples(cluster):
         source.mkdir()
         extract(commit, source, "client", "deploy/libstele.map")
         # A program that was linked then asks for each symbol by its version of that time.
-        nodes = re.findall(r"^(STELE_[\d.]+) \{(.*?)^\}", (source / "deploy/libstele.map").read_text(), re.M | re.S)
+        nodes = re.findall(r"^(STELE_[\d.]+) \{(.*?)^\}", (source / "deploy/libstele.map").read_text(), re.MULTILINE | re.DOTALL)
         symbols = {f"{name}@{version}" for version, body in nodes for name in re.findall(r"stele_\w+", body)}
         assert symbols and symbols <= exported, (release, symbols - exported)
         programs = build_examples(cluster, source, release)

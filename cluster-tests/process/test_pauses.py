@@ -22,7 +22,7 @@ def build(cluster):
     top = cluster.steled.resolve().parent.parent
     library = next(path for path in (top / "lib/libstele.so", top / "release/lib/libstele.so") if path.exists())
     flags = ["-I", ROOT / "client", library, f"-Wl,-rpath,{library.parent}", "-pthread"]
-    flags += [f"-Wl,--wrap={name}" for name in re.findall(r"^WRAP\((\w+)", WRAPPER.read_text(), re.M)]
+    flags += [f"-Wl,--wrap={name}" for name in re.findall(r"^WRAP\((\w+)", WRAPPER.read_text(), re.MULTILINE)]
     sources = list((ROOT / "client/examples").glob("*.c"))
     for source in sources:
         run("cc", source, WRAPPER, *flags, "-o", cluster.work / source.stem)
@@ -106,7 +106,7 @@ def check_member(example):
     example.pause_twice()
     wait_for("a commit", lambda: column(example.cluster, example.name, "offset") == [len(VALUES)], interval=1)
     example.stop()
-    assert example.values() == VALUES and not re.search("^lost", example.err.read_text(), re.M)
+    assert example.values() == VALUES and not re.search("^lost", example.err.read_text(), re.MULTILINE)
 
 
 def check_copier(example):

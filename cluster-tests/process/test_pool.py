@@ -101,7 +101,9 @@ def holds(cluster: Cluster, order):
     for key_type in 0, 1:  # creates the internal topics
         wait_for(
             "a coordinator",
-            lambda: greedy.connection.call(wire.FIND_COORDINATOR, 1, string("x") + bytes([key_type]))[4:6] == b"\0\0",
+            lambda key_type=key_type: (
+                greedy.connection.call(wire.FIND_COORDINATOR, 1, string("x") + bytes([key_type]))[4:6] == b"\0\0"
+            ),
         )
     first = wire.batch(greedy.connection.init_producer_id(), 0)
     assert greedy.connection.produce("events", [0], first) == [(0, 0)]

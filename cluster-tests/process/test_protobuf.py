@@ -80,7 +80,7 @@ def check_refusals(node, pb):
 def generated_client(cluster):
     require_programs("protoc")
     if not (importlib.util.find_spec("google") and importlib.util.find_spec("google.protobuf")):
-        raise Unavailable("needs python3-protobuf")
+        raise Unavailable("needs protobuf for Python; run tools/deps.sh test")
     run("protoc", f"--python_out={cluster.work}", "-I", ROOT / "proto", "stele.proto")
     sys.path += [str(cluster.work), str(ROOT / "docs")]
     pb, example = importlib.import_module("stele_pb2"), importlib.import_module("protobuf_client")

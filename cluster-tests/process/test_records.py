@@ -12,7 +12,6 @@ import time
 from pathlib import Path
 
 import confluent_kafka as kafka
-
 from harness import Cluster, run_test, wait_for
 from harness.common import require_programs
 

@@ -79,7 +79,7 @@ def read_list() -> tuple[set[int], list[Row]]:
 
 def search_sources(pattern: str) -> set[str]:
     command = ["git", "grep", "--untracked", "-hoP", pattern, "--", "*.c", "*.h", ":!base/guard.h"]
-    result = subprocess.run(command, cwd=ROOT, text=True, stdout=subprocess.PIPE)
+    result = subprocess.run(command, cwd=ROOT, text=True, stdout=subprocess.PIPE, check=False)
     if result.returncode != 1:  # 1 means that nothing matched
         result.check_returncode()
     return set(result.stdout.splitlines())
@@ -126,13 +126,19 @@ def run(
     command = [str(programs / ("stele-sim" if program in CLUSTER_RUNS else program)), *map(str, arguments)]
     environment = {**os.environ, "STELE_TEST": test, "STELE_MUTATION": str(guard), "CMOCKA_TEST_ABORT": str(int(aborts))}
     result = subprocess.run(
-        command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        command,
+        cwd=ROOT,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        check=False,
     )
     return result.returncode, result.stdout.decode(errors="replace")
 
 
 def tests_marked(mark: str, output: str) -> list[str]:
-    return re.findall(rf"\[ +{mark} +\] (\w+)$", output, re.M)
+    return re.findall(rf"\[ +{mark} +\] (\w+)$", output, re.MULTILINE)
 
 
 def failing_seed(programs: Path, row: Row) -> int | None:
@@ -146,10 +152,10 @@ def failing_seed(programs: Path, row: Row) -> int | None:
             return None
         if not row.seeds:
             return 0
-        seeds = re.findall(r"^seed (\d+)(?: failed)?$", output, re.M)[-1:]
+        seeds = re.findall(r"^seed (\d+)(?: failed)?$", output, re.MULTILINE)[-1:]
     elif row.program == "quorum_world":
         _, output = run(programs, row.program, "--mutation", row.guard, "--seeds", row.seeds, "--quick")
-        seeds = re.findall(rf"^M{row.guard}: seed (\d+),", output, re.M)
+        seeds = re.findall(rf"^M{row.guard}: seed (\d+),", output, re.MULTILINE)
     else:
         options = ["--seeds", 1, row.seeds]
         if row.program in CLUSTER_RUNS:
@@ -157,7 +163,7 @@ def failing_seed(programs: Path, row: Row) -> int | None:
         _, output = run(programs, row.program, "--mutation", row.guard, *options)
         # A script also prints a line for each seed that passes.
         failure = r"^FAILED at .*?, seed (\d+)," if "--script" in options else r"^seed (\d+)(?::| failed)"
-        seeds = re.findall(failure, output, re.M)
+        seeds = re.findall(failure, output, re.MULTILINE)
     return int(seeds[0]) if seeds and int(seeds[0]) <= row.seeds else None
 
 

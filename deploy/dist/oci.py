@@ -10,7 +10,7 @@ import hashlib
 import json
 import shlex
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -94,7 +94,7 @@ def main() -> None:
 
     (args.layout / "blobs/sha256").mkdir(parents=True)
     files = args.layer.read_bytes()
-    created = datetime.fromtimestamp(args.created, timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+    created = datetime.fromtimestamp(args.created, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     platform = {"architecture": args.architecture, "os": "linux"}
     image = platform | {
         "created": created,

@@ -35,7 +35,9 @@ def step(text):
 
 
 def run(*command, stdin=None, check=True):
-    result = subprocess.run(list(map(str, command)), input=stdin, capture_output=True, text=True, timeout=400)
+    result = subprocess.run(
+        list(map(str, command)), input=stdin, capture_output=True, text=True, timeout=400, check=False
+    )
     assert not check or result.returncode == 0, result
     return result
 

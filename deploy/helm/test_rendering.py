@@ -29,7 +29,9 @@ RARE_VALUES = {
 
 def render(*settings, values=None):
     command = ["helm", "template", "a", CHART, "--kube-version=1.34.0", "-f-", *(f"--set={one}" for one in settings)]
-    return subprocess.run(command, input=json.dumps(values or {}), capture_output=True, text=True, timeout=400)
+    return subprocess.run(
+        command, input=json.dumps(values or {}), capture_output=True, text=True, timeout=400, check=False
+    )
 
 
 def assert_fails(result, text):

@@ -58,6 +58,7 @@ void stele_spare_space_extend_metadata(struct stele_spare_space *spare, const ch
             strcmp(entry->d_name + OFFSET_DIGITS, ".log") == 0 && strcmp(entry->d_name, last) > 0)
             (void)snprintf(last, sizeof(last), "%s", entry->d_name);
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd() cannot fail */
     const int fd = openat(dirfd(list), last, O_WRONLY | O_CLOEXEC);
     if (fd >= 0 && fstat(fd, &status) == 0 && status.st_blocks * S_BLKSIZE < status.st_size + bytes / 2)
         (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, status.st_size, bytes);

@@ -5,6 +5,7 @@
  *  1. The directory itself is never created, and each call opens it again. So a missing mount is an error.
  *  2. An upload is written and synced in the folder .uploads, below the key's first name, and then moved into place.
  *  3. A deletion removes the folders that it leaves empty, so an upload may have to create its folders again. */
+#include "base/check.h"
 #include "host/remote/bucket_backend.h"
 #include "host/system/clock.h"
 
@@ -56,12 +57,19 @@ static int create_folder(int root, const char *path)
     return mkdirat(root, path, 0750) == 0 || errno == EEXIST ? 0 : errno;
 }
 
+static int descriptor_of(DIR *folder)
+{
+    const int fd = dirfd(folder);
+    STELE_ASSERT(fd >= 0);
+    return fd;
+}
+
 static int sync_folder(int root, const char *path)
 {
     DIR *folder = open_folder(root, path);
     if (folder == NULL)
         return errno;
-    const int number = result_of(fsync(dirfd(folder)));
+    const int number = result_of(fsync(descriptor_of(folder)));
     (void)closedir(folder);
     return number == EINVAL ? 0 : number; /* some network file systems cannot sync a directory */
 }
@@ -86,9 +94,9 @@ static void delete_abandoned(int root, const char *path)
         return;
     for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
         struct stat file;
-        if (entry->d_name[0] != '.' && fstatat(dirfd(folder), entry->d_name, &file, 0) == 0 &&
+        if (entry->d_name[0] != '.' && fstatat(descriptor_of(folder), entry->d_name, &file, 0) == 0 &&
             file.st_mtime < stele_clock_wall_ms() / 1000 - ABANDONED_SECONDS)
-            (void)unlinkat(dirfd(folder), entry->d_name, 0);
+            (void)unlinkat(descriptor_of(folder), entry->d_name, 0);
     }
     (void)closedir(folder);
 }
@@ -222,7 +230,7 @@ static bool is_folder(DIR *folder, const struct dirent *entry)
     struct stat file;
     if (entry->d_type != DT_UNKNOWN && entry->d_type != DT_LNK)
         return entry->d_type == DT_DIR;
-    return fstatat(dirfd(folder), entry->d_name, &file, 0) == 0 && S_ISDIR(file.st_mode);
+    return fstatat(descriptor_of(folder), entry->d_name, &file, 0) == 0 && S_ISDIR(file.st_mode);
 }
 
 /* Those that are, or may hold, valid keys above `after`. */

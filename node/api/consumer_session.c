@@ -451,6 +451,7 @@ bool stele_consumer_session_plan(struct stele_server_call *call)
         return false;
     }
     if (plan->error_code != 0) {
+        /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): both protocols use Kafka's codes */
         call->response.body.fetch.err = (enum stele_err)plan->error_code;
         stele_server_call_done(call);
         return false;

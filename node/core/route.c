@@ -90,6 +90,8 @@ void stele_response_set_error(struct stele_response *response, enum stele_api ap
                          response->body.stem.message = message; break;)
 #include "proto/api.def"
 #undef STELE_API
+    default:
+        break;
     }
 }
 
@@ -116,8 +118,9 @@ bool stele_response_replace_by_error(struct stele_response *response, enum stele
     IF_CLIENT_##rule(IF_##errors(REPLACE(name, stem)))
 #include "proto/api.def"
 #undef STELE_API
+    default:
+        return false;
     }
-    return false;
 }
 
 enum stele_err stele_response_error(const struct stele_response *response, enum stele_api api)
@@ -127,6 +130,7 @@ enum stele_err stele_response_error(const struct stele_response *response, enum 
     IF_FORWARDED_##route(case STELE_API_##name : return response->body.stem.err;)
 #include "proto/api.def"
 #undef STELE_API
+    default:
+        return STELE_OK;
     }
-    return STELE_OK;
 }

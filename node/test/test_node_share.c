@@ -1059,7 +1059,7 @@ static void assert_letter(struct stele_record_walker *walker, const char *offset
     struct stele_record_header header;
     size_t pos = 0;
     assert_ok(stele_record_next(walker, &record));
-    assert_int_equal(node_record_value(&record), world->entries[0].value + atoi(offset));
+    assert_int_equal(node_record_value(&record), world->entries[0].value + strtol(offset, NULL, 10));
     for (size_t i = 0; i < STELE_ARRAY_LEN(values); i++) {
         assert_true(stele_record_header_next(&record, &pos, &header));
         assert_int_equal(header.key_bytes, strlen(keys[i]));

@@ -50,10 +50,9 @@ static uint32_t digest_of(const struct stele_record *record)
 
 static void *with_room(void *items, int count, size_t item_bytes)
 {
-    if ((count & (count - 1)) == 0)
-        items = realloc(items, ((size_t)count * 2 + 1) * item_bytes);
-    STELE_ASSERT(items != NULL);
-    return items;
+    void *larger = (count & (count - 1)) == 0 ? realloc(items, ((size_t)count * 2 + 1) * item_bytes) : items;
+    STELE_ASSERT(larger != NULL);
+    return larger;
 }
 
 static int64_t now_ms(const struct stele_log *log)

@@ -15,7 +15,8 @@ def run_without(*hidden, **variables):
         for name, file in programs.items():
             if not name.startswith(("apt", "dpkg", "sudo", *hidden)):
                 Path(directory, name).symlink_to(file)
-        return subprocess.run([TOOL], env=os.environ | {"PATH": directory} | variables, capture_output=True, text=True)
+        environment = os.environ | {"PATH": directory} | variables
+        return subprocess.run([TOOL], env=environment, capture_output=True, text=True, check=False)
 
 
 class WithoutApt(unittest.TestCase):

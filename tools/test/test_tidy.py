@@ -35,7 +35,7 @@ class Tidy(unittest.TestCase):
             (clone / name).write_text(text)
         environment = os.environ | {"XDG_CACHE_HOME": str(self.top / cache)}
         command = [sys.executable, TOOL, ".", *arguments]
-        done = subprocess.run(command, cwd=clone, env=environment, capture_output=True, text=True)
+        done = subprocess.run(command, cwd=clone, env=environment, capture_output=True, text=True, check=False)
         self.assertIn(f" 1 {result}", done.stdout, done.stderr)
         self.assertEqual(done.returncode, int(result == "failed"))
 

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from . import network, preload, sandbox, shape
 from .admin import Admin
@@ -72,7 +72,7 @@ class Cluster(Admin):
             self.close()
             raise
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -106,7 +106,7 @@ class Cluster(Admin):
         return [node.id for node in self.members]
 
     @property
-    def network(self) -> "network.Network":
+    def network(self) -> network.Network:
         if self._network is None:
             raise Unavailable("needs Feature.NETWORK")
         return self._network
@@ -204,7 +204,7 @@ class Cluster(Admin):
             node.wait_ready()
         self.wait_healthy()
 
-    def spawn(self, command: Iterable[object], **options: Any) -> "subprocess.Popen[Any]":
+    def spawn(self, command: Iterable[object], **options: Any) -> subprocess.Popen[Any]:
         """Starts a process, with the options of subprocess.Popen, that is killed with the cluster at the latest."""
         self._spawned.append(subprocess.Popen(bound_to_parent([str(word) for word in command]), **options))
         return self._spawned[-1]

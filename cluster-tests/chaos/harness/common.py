@@ -6,10 +6,8 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 ROOT = Path(__file__).resolve().parents[3]
-T = TypeVar("T")
 
 
 class Failure(Exception):
@@ -20,7 +18,7 @@ class Unavailable(Exception):
     """This machine lacks a privilege, a program or a kernel feature. Report a skip, never a pass."""
 
 
-def wait_for(what: str, condition: Callable[[], T | None], timeout: float = 60, interval: float = 0.1) -> T:
+def wait_for[T](what: str, condition: Callable[[], T | None], timeout: float = 60, interval: float = 0.1) -> T:
     """Polls until `condition` returns a true value, and returns that value. A Failure from it counts as false.
 
     The timeout, in seconds, only bounds a test that has failed. Do not use it to assert speed.

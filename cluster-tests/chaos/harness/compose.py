@@ -3,7 +3,7 @@
 import json
 import tempfile
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from .admin import Admin
 from .common import Failure, run
@@ -63,7 +63,7 @@ class Container:
 
 
 class ComposeNetwork:
-    def __init__(self, cluster: "ComposeCluster", name: str) -> None:
+    def __init__(self, cluster: ComposeCluster, name: str) -> None:
         self._cluster, self._name = cluster, name
         self._disconnected: list[Container] = []
 
@@ -99,7 +99,7 @@ class ComposeCluster(Admin):
             raise Failure(f"the Compose project {project} has {len(names)} containers of {service}")
         return names[0]
 
-    def __enter__(self) -> "ComposeCluster":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

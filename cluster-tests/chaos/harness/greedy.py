@@ -13,6 +13,7 @@ import re
 import resource
 import struct
 from collections.abc import Callable
+from typing import Self
 
 from . import wire
 from .cluster import Cluster
@@ -41,7 +42,7 @@ GROUP_NOT_FOUND, UNKNOWN_TOPIC = 69, 3
 
 def total(node: Node, name: str, kind: str) -> int:
     """The sum of a metric's series of one kind."""
-    return sum(map(int, re.findall(rf'^{name}{{[^}}]*kind="{kind}"[^}}]*}} (\d+)$', node.get("/metrics")[1], re.M)))
+    return sum(map(int, re.findall(rf'^{name}{{[^}}]*kind="{kind}"[^}}]*}} (\d+)$', node.get("/metrics")[1], re.MULTILINE)))
 
 
 def used_bytes(node: Node, kind: str) -> int:
@@ -66,7 +67,7 @@ class Greedy:
         self._topics: list[str] = []
         self._groups: list[str] = []
 
-    def __enter__(self) -> "Greedy":
+    def __enter__(self) -> Self:
         self._cluster.create_topic(self.topic, PARTITIONS)
         self._topics.append(self.topic)
         resident = max(int(node.metric("stele_process_resident_bytes")) for node in self._cluster.members)

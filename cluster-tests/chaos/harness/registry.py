@@ -8,7 +8,7 @@ import threading
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 from urllib.parse import unquote
 
 
@@ -30,7 +30,7 @@ class Registry(ThreadingHTTPServer):
         self.schemas: list[dict[str, Any]] = []
         self.paths: dict[str, tuple[dict[str, Any], bytes]] = {}
 
-    def __enter__(self) -> "Registry":
+    def __enter__(self) -> Self:
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
         return self
 

@@ -49,7 +49,7 @@ def _run_one(test: Callable[[Cluster], None], cluster: Cluster, start: bool) -> 
             assert node.own_exit() is None, f"{node} exited with {node.own_exit()}; if that is right, call wait_exit"
     except Unavailable:
         raise
-    except Exception:
+    except Exception:  # noqa: BLE001 - any error fails the test, with the nodes' logs
         for node in cluster.members:
             print(f"--- {node}", *node.log_text().splitlines()[-15:], sep="\n")
         print(f"FAILED: {test.__name__}\n{traceback.format_exc()}")

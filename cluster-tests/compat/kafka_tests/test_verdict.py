@@ -23,7 +23,7 @@ class VerdictTest(unittest.TestCase):
             Path(lists, "classes.txt").write_text("kafka.Outer$A 3 1 lane\n")
             Path(lists, "results").write_text("".join("\t".join(row) for row in rows))
             command = [Path(__file__).with_name("verdict.py"), "--lists", lists, *options, Path(lists, "results")]
-            done = subprocess.run(command, capture_output=True, text=True)
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
         self.assertIn(text, done.stdout + done.stderr)
         self.assertEqual(status, done.returncode)
 

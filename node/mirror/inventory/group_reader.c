@@ -311,7 +311,8 @@ void stele_group_reader_next(struct stele_group_reader *reader)
     } else if (!reader->has_match && reader->error.err == STELE_OK) {
         /* ListGroups silently leaves out what the principal may not describe. An ACL for the pattern's groups, whether
          * literal, prefixed or for all, also covers a group that is named like the pattern. */
-        reader->call = (struct stele_source_call){.broker_id = STELE_SOURCE_ANY_BROKER, .done = probed};
+        reader->call = (struct stele_source_call){
+            .api = STELE_SOURCE_OFFSET_FETCH, .broker_id = STELE_SOURCE_ANY_BROKER, .done = probed};
         fetch_offsets(reader, &reader->pattern, 1);
     } else {
         reader->done(reader);
