@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define SERIALIZED "?format=serialized"
+#define SERIALIZED_REFERENCE SERIALIZED "&deleted=true"
 
 enum { ESCAPED_BYTES = 3 * STELE_SUBJECT_BYTES_MAX + 1, RESPONSES_BYTES_MAX = 16 << 20 };
 
@@ -19,6 +20,7 @@ struct load {
     const struct stele_schema_id *id;
     const char *subject; /* that is sent with the id; empty: none */
     struct stele_schema *schema;
+    bool is_serialized; /* as it was registered; its references probably are too */
     struct stele_type_names avro_names;
     const char *references[STELE_REGISTRY_REFERENCES_MAX]; /* the paths that were requested */
     size_t reference_count;
@@ -179,6 +181,15 @@ static bool read_format(struct load *load, const struct stele_value *body, enum 
 
 /* Schemas */
 
+/* Some clients register a Protobuf schema as a descriptor in base64. Apicurio 3.3 fails if it is asked to serialize
+ * that, and counts the failure against its liveness. */
+static bool is_serialized(const struct stele_value *body)
+{
+    const char *text = stele_value_string(body, "schema");
+    return text != NULL && text[0] != 0 &&
+           text[strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=")] == 0;
+}
+
 static bool add_schema(struct load *load, const struct stele_value *body, const char *subject);
 
 /* Each is requested once, which also ends a cycle. A version that is soft-deleted may still have records.
@@ -193,9 +204,9 @@ static bool add_reference(struct load *load, const struct stele_value *reference
     if (snprintf(qualified, sizeof(qualified), "%.*s%s", context_bytes(subject) > 0 ? 0 : context_bytes(parent), parent,
                  subject) < 0)
         qualified[0] = 0;
-    const char *path =
-        version_path(load, qualified, (int64_t)stele_scan_integer(&load->conv, version, -1, INT32_MAX),
-                     load->schema->format == STELE_SCHEMA_PROTOBUF ? SERIALIZED "&deleted=true" : "?deleted=true");
+    const int64_t number = (int64_t)stele_scan_integer(&load->conv, version, -1, INT32_MAX);
+    const bool needs_format = load->schema->format == STELE_SCHEMA_PROTOBUF && !load->is_serialized;
+    const char *path = version_path(load, qualified, number, needs_format ? SERIALIZED_REFERENCE : "?deleted=true");
     if (path == NULL || load->conv.has_failed)
         return false;
     for (size_t i = 0; i < load->reference_count; i++) {
@@ -206,6 +217,8 @@ static bool add_reference(struct load *load, const struct stele_value *reference
         return stele_conv_fail(&load->conv, "it has more than %d references", STELE_REGISTRY_REFERENCES_MAX);
     load->references[load->reference_count++] = path;
     const struct stele_value *body = get(load, path);
+    if (body != NULL && load->is_serialized && !is_serialized(body))
+        body = get(load, version_path(load, qualified, number, SERIALIZED_REFERENCE));
     const char *found = stele_value_string(body, "subject");
     return add_schema(load, body, found != NULL && context_bytes(found) > 0 ? found : qualified);
 }
@@ -303,9 +316,10 @@ enum stele_err stele_schema_registry_load(struct stele_schema_registry *registry
     const char *context = schema->format != STELE_SCHEMA_JSON ? find_context(&load, body) : NULL;
     if (context == NULL)
         return end(&load, error);
+    load.is_serialized = schema->format == STELE_SCHEMA_PROTOBUF && is_serialized(body);
     if (schema->format == STELE_SCHEMA_AVRO)
         add_schema(&load, body, context);
-    else if (add_schema(&load, get(&load, id_path(&load, SERIALIZED)), context))
+    else if (add_schema(&load, load.is_serialized ? body : get(&load, id_path(&load, SERIALIZED)), context))
         stele_pb_link(&load.conv, &schema->protobuf);
     return end(&load, error);
 }

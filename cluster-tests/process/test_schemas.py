@@ -103,6 +103,21 @@ def protobuf_and_json(cluster, registry, directory):
     fails(cluster, 1, "several schemas", "produce", "text", *at, *file, "--subject", "text", stdin='{"cents":1}')
 
 
+def registered_serialized(cluster, registry, directory):
+    """Python's serializer registers descriptors. Apicurio 3.3 responds with 500 if asked to serialize one again."""
+    order = compile_proto(directory, PROTO)
+    (directory / "schema.proto").rename(directory / "order.proto")
+    cart = compile_proto(directory, 'syntax = "proto3"; import "order.proto"; message Cart { shop.Order o = 1; }')
+    registry.add("descriptor", base64.b64encode(order).decode(), "PROTOBUF")
+    registry.add("text", PROTO, "PROTOBUF", serialized=order)
+    cluster.create_topic("carts")
+    at = ("--registry", registry.url)
+    for used in "descriptor", "text":
+        registry.add(f"cart-{used}", base64.b64encode(cart).decode(), "PROTOBUF", uses=(used,))
+        cluster.stele("produce", "carts", *at, "--subject", f"cart-{used}", stdin='{"o":{"orderId":"7"}}')
+    assert cluster.stele("consume", "carts", "-e", "--decode", *at).stdout == '{"o":{"orderId":"7"}}\n' * 2
+
+
 def map_entries(cluster, registry, directory):
     proto = """syntax = "proto3"; message O { map<string, string> m = 1;
         message Pay { int32 paid = 1; bool card = 2; } message Refund { int32 refunded = 1; bool whole = 3; } }"""
@@ -271,7 +286,8 @@ def logins(cluster, _, directory):
 
 
 def schemas(cluster):
-    for part in [copies, protobuf_and_json, map_entries, versions_and_notations, contexts, bad_records, outages, logins]:
+    formats = [copies, protobuf_and_json, registered_serialized, map_entries, versions_and_notations]
+    for part in [*formats, contexts, bad_records, outages, logins]:
         with Registry() as registry, tempfile.TemporaryDirectory() as directory:
             part(cluster, registry, Path(directory))
 

@@ -78,6 +78,8 @@ class _Handler(BaseHTTPRequestHandler):
             self.respond(404, {"error_code": 40403 if path.startswith(("/schemas/", "/subjects/")) else 404})
         elif serialized and "format=serialized" in query:
             self.respond(200, {**row, "schema": base64.b64encode(serialized).decode()})
+        elif "format=serialized" in query and " " not in row["schema"]:  # It is serialized already.
+            self.respond(500, {"error_code": 0})
         else:
             self.respond(200, row)
 
