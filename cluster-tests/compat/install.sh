@@ -8,8 +8,8 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
 clients=$(realpath -m "$here/../../build/compat")
 home=$clients/$name
-FRANZ_GO=v1.22.3
-GO_CLIENTS=(github.com/IBM/sarama@v1.62.0 github.com/segmentio/kafka-go@v0.4.51)
+FRANZ_GO=v1.22.6
+GO_CLIENTS=(github.com/IBM/sarama@v1.63.0 github.com/segmentio/kafka-go@v0.4.51)
 export GOPATH=$clients/gopath GOMODCACHE=$clients/gopath/mod GOCACHE=$clients/gopath/cache GOFLAGS=-modcacherw
 
 install_franz-go() {
@@ -46,7 +46,7 @@ install_go-transactions() { build_go go_transactions; }
 install_go-tools() {
     cp "$here/go_tools.go" .
     go mod init tools
-    go get "github.com/twmb/franz-go/pkg/kgo@$FRANZ_GO" github.com/twmb/franz-go/pkg/kadm@v1.20.0
+    go get "github.com/twmb/franz-go/pkg/kgo@$FRANZ_GO" github.com/twmb/franz-go/pkg/kadm@v1.20.1
     go build -o go_tools go_tools.go
 }
 
@@ -58,7 +58,7 @@ install_kaskade() {
 install_python() {
     python3 -m venv .
     bin/pip install --quiet --no-cache-dir confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.0 \
-        cramjam==2.15.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0
+        cramjam==2.16.0 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0
 }
 
 install_serializers() {
@@ -66,7 +66,7 @@ install_serializers() {
     bin/pip install --quiet --no-cache-dir --no-compile 'confluent-kafka[avro,json,protobuf]==2.16.2' avro==1.12.2
 }
 
-# Confluent's npm package carries the source and tests of librdkafka 2.15.1.
+# Confluent's npm package carries the source and tests of librdkafka 2.16.0.
 install_librdkafka() {
     npm pack --silent --cache npm "@confluentinc/kafka-javascript@$1"
     tar xzf ./*.tgz --strip-components 3 package/deps/librdkafka
@@ -135,11 +135,11 @@ franz-go) version=$FRANZ_GO ;;
 franz-secure) version=$FRANZ_GO-$(cksum <"$here/secure_franz.go" | tr ' ' -) ;;
 go-tools) version=$FRANZ_GO-$(cksum <"$here/go_tools.go" | tr ' ' -) ;;
 kaskade) version=5.1.0 ;;
-librdkafka) version=1.10.1 ;;
+librdkafka) version=1.11.1 ;;
 kafkajs) version=2.2.4 ;;
-oidc-provider) version=9.16.1 ;;
+oidc-provider) version=9.17.0 ;;
 keycloak) version=26.7.3 ;;
-apicurio) version=3.0.9 ;; # 3.3 needs Java 21
+apicurio) version=3.3.3 ;;
 seaweedfs) version=4.18 ;;
 streams) version=4.4.0 ;;
 kafka-tests) version=4.3.2_$(cksum <"$here/kafka_tests/pom.xml" | tr ' ' -) ;;
@@ -149,8 +149,8 @@ go) version=$({ echo "${GO_CLIENTS[@]}" && cat "$here/go_clients.go"; } | cksum 
 go-oauth | go-producers | go-readers | go-transactions)
     version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/${name/-/_}.go"; } | cksum | tr ' ' -)
     ;;
-python | serializers) version=$(declare -f "install_$name" | cksum | tr ' ' -) ;;
-kafka-python | rsyslog) version=debian ;;
+python | serializers | kafka-python) version=$(declare -f "install_$name" | cksum | tr ' ' -) ;;
+rsyslog) version=debian ;;
 *) echo "install.sh: there is no client '$name'" >&2 && exit 2 ;;
 esac
 [ ! -f "$home/installed-$version" ] || exit 0

@@ -95,11 +95,13 @@ def start_apicurio(cluster, directory):
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
     url, log = f"http://127.0.0.1:{port}", directory / "apicurio.log"
+    management = cluster.free_address()
     properties = {
         "java.io.tmpdir": directory, "apicurio.import.work-dir": directory, "quarkus.http.host": "127.0.0.1",
         "quarkus.http.port": port, "quarkus.oidc.tenant-enabled": "false", "quarkus.oidc.auth-server-url": url,
         "quarkus.oidc.token-path": url, "apicurio.kafkasql.bootstrap.servers": cluster.bootstrap,
         "apicurio.events.kafka.config.bootstrap.servers": cluster.bootstrap,
+        "quarkus.management.host": "127.0.0.1", "quarkus.management.port": management.split(":")[1],
     }  # fmt: skip
     java = [
         "java",
@@ -110,13 +112,13 @@ def start_apicurio(cluster, directory):
     ]
     with log.open("w") as out:
         process = cluster.spawn(
-            [*java, "-jar", str(next(APICURIO.glob("*-runner.jar")))], stdout=out, stderr=subprocess.STDOUT
+            [*java, "-jar", APICURIO / "quarkus-run.jar"], stdout=out, stderr=subprocess.STDOUT
         )
 
     def is_ready():
         assert process.poll() is None, log.read_text()[-3000:]
         try:
-            return urllib.request.urlopen(f"{url}/health/ready", timeout=60).status == 200
+            return urllib.request.urlopen(f"http://{management}/health/ready", timeout=60).status == 200
         except OSError:
             return False
 

@@ -57,10 +57,10 @@ run() {
     [ "$number" = "$1" ] || options+=("SUBTESTS=${1#*/}")
     env "${options[@]}" TESTS="$number" LD_LIBRARY_PATH="$suite/src:$suite/src-cpp" CI=true BROKERS="$peers" \
         KAFKA_PATH="$work/kafka" timeout 600 "$suite/tests/test-runner" "${mode[@]}" -L -E -p1 >"$log" 2>&1 || verdict=FAILED
-    if [ $verdict = passed ] && ! sed 's/\x1b\[[0-9;]*m//g' "$log" |
+    if [[ $verdict == passed && $number != "$1" ]]; then
+        grep -q "${1#*/}.*: PASS (" "$log" || verdict=skipped
+    elif [ $verdict = passed ] && ! sed 's/\x1b\[[0-9;]*m//g' "$log" |
         awk -F '|' '$2 !~ /MAIN/ && $3 ~ /PASSED/ && $4 + 0 >= 0.01 {ran = 1} END {exit !ran}'; then
-        verdict=skipped
-    elif [ $verdict = passed ] && [ "$number" != "$1" ] && ! grep -q "${1#*/}.*: PASS (" "$log"; then
         verdict=skipped
     fi
     echo "$1 $verdict"

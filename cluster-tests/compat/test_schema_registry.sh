@@ -6,17 +6,19 @@
 
 install apicurio
 start_cluster offsets.topic.num.partitions=3 default.replication.factor=3
-port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+read -r port management_port < <(python3 -c 'import socket
+print(*(s.getsockname()[1] for s in [socket.create_server(("127.0.0.1", 0)) for _ in range(2)]))')
 
 # By default it listens on every interface, and its settings name a public identity provider and localhost:9092.
 start_registry() {
     java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Djava.io.tmpdir="$work" -Dapicurio.import.work-dir="$work" \
         -Dquarkus.http.host=127.0.0.1 -Dquarkus.http.port="$port" \
+        -Dquarkus.management.host=127.0.0.1 -Dquarkus.management.port="$management_port" \
         -Dquarkus.oidc.tenant-enabled=false -Dquarkus.oidc.auth-server-url="http://127.0.0.1:$port" \
         -Dquarkus.oidc.token-path="http://127.0.0.1:$port" \
         -Dapicurio.storage.kind=kafkasql -Dapicurio.kafkasql.bootstrap.servers="$peers" \
         -Dapicurio.events.kafka.config.bootstrap.servers="$peers" \
-        -jar "$clients"/apicurio/dist/*-runner.jar >>"$work/registry.errors" 2>&1 &
+        -jar "$clients/apicurio/dist/quarkus-run.jar" >>"$work/registry.errors" 2>&1 &
     started[0]=$!
     eventually is_ready
 }
@@ -27,7 +29,7 @@ rest() { # PATH CURL_OPTION...
 }
 is_ready() {
     kill -0 "${started[0]}" || die "the registry has exited: $(tail -n 20 "$work/registry.errors")"
-    [ "$(rest /health/ready)" = 200 ]
+    [ "$(port=$management_port rest /health/ready)" = 200 ]
 }
 # A request to its version of Confluent's API.
 expect() { # STATUS PATH CURL_OPTION...
