@@ -28,7 +28,9 @@ set(CMAKE_SYSTEM_PROCESSOR ${triple%%-*})
 set(CMAKE_C_COMPILER $compiler)
 set(CMAKE_AR /usr/bin/$triple-ar)
 set(CMAKE_RANLIB /usr/bin/$triple-ranlib)
+set(CMAKE_STRIP /usr/bin/$triple-strip)
 set(CMAKE_C_FLAGS_INIT "${flags[*]}")
+set(CMAKE_EXE_LINKER_FLAGS_INIT -static-libgcc)
 set(CMAKE_LIBRARY_ARCHITECTURE $triple)
 set(CMAKE_FIND_ROOT_PATH $sysroot)
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
@@ -75,7 +77,7 @@ quietly env "DESTDIR=$sysroot" cmake --install build
 
 enter libcmocka-dev # for the unit tests
 configure -DWITH_STATIC_LIB=ON -DWITH_EXAMPLES=OFF -DBUILD_SHARED_LIBS=OFF
-quietly cmake --build build
+quietly cmake --build build --target cmocka-static
 cp build/src/libcmocka*.a "$libraries/libcmocka.a"
 
 echo "$stamp" >"$sysroot/stamp"
