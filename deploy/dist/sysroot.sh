@@ -31,6 +31,8 @@ set(CMAKE_RANLIB /usr/bin/$triple-ranlib)
 set(CMAKE_STRIP /usr/bin/$triple-strip)
 set(CMAKE_C_FLAGS_INIT "${flags[*]}")
 set(CMAKE_EXE_LINKER_FLAGS_INIT -static-libgcc)
+# Each Python has its own version of Unicode, from which console/fold_tables.py makes tables.
+set(Python3_EXECUTABLE /usr/bin/python3)
 set(CMAKE_LIBRARY_ARCHITECTURE $triple)
 set(CMAKE_FIND_ROOT_PATH $sysroot)
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
