@@ -30,10 +30,10 @@ build=("${generate[@]}" tool:cc libevent-dev libprotobuf-c-dev libisal-dev libss
 "$here/toolchain.sh" --check cc || build+=(clang-22)
 python=(ca-certificates tool:python)
 dev=("${build[@]}" "${python[@]}" libcmocka-dev ccache)
-test=("${dev[@]}" git iproute2 binutils tar curl librdkafka-dev libnats-dev kcat openssl protobuf-compiler
+test=("${dev[@]}" git procps iproute2 binutils tar curl librdkafka-dev libnats-dev kcat openssl protobuf-compiler
     python:libraries tool:java tool:maven)
 lint=("${test[@]}" tool:node clang-format clang-tidy-22 shellcheck checkstyle)
-faults=("${python[@]}" git iproute2 nftables e2fsprogs mount openssl python:libraries)
+faults=("${python[@]}" git procps iproute2 nftables e2fsprogs mount openssl python:libraries)
 image=("${generate[@]}" clang-22 nasm dpkg-dev)
 dist=("${image[@]}" "${python[@]}" git curl fakeroot qemu-user-static binutils-aarch64-linux-gnu)
 [ "$(uname -m)" != aarch64 ] || dist[-1]=binutils-x86-64-linux-gnu

@@ -53,7 +53,14 @@ install_cmake() {
     link "$("$home/cmake/bin/python" -c 'import cmake; print(cmake.CMAKE_BIN_DIR)')" cmake ctest
 }
 install_python() { from_conda python python python3; }
-install_java() { from_conda java openjdk java javac jar jcmd keytool; }
+# This JDK does not read the machine's CAs, so it gets those that were added locally, such as a proxy's.
+install_java() {
+    local file
+    from_conda java openjdk java javac jar jcmd keytool
+    for file in /usr/local/share/ca-certificates/*.crt; do
+        [ ! -f "$file" ] || keytool -importcert -cacerts -storepass changeit -noprompt -alias "$file" -file "$file"
+    done
+}
 install_node() { from_conda node nodejs node npm; }
 install_go() { from_conda go go-nocgo go; }
 install_maven() {
