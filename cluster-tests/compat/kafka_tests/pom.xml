@@ -58,25 +58,28 @@
       <classifier>test-fixtures</classifier>
     </dependency>
     <dependency>
-      <groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.20.0</version>
+      <groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.25.0</version>
     </dependency>
     <dependency>
-      <groupId>org.javassist</groupId><artifactId>javassist</artifactId><version>3.30.2-GA</version>
+      <groupId>org.objenesis</groupId><artifactId>objenesis</artifactId><version>3.7</version>
     </dependency>
     <dependency>
-      <groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.80</version>
+      <groupId>org.javassist</groupId><artifactId>javassist</artifactId><version>3.33.0-GA</version>
     </dependency>
     <dependency>
-      <groupId>org.bouncycastle</groupId><artifactId>bcprov-jdk18on</artifactId><version>1.80.2</version>
+      <groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.87</version>
     </dependency>
     <dependency>
-      <groupId>org.bouncycastle</groupId><artifactId>bcutil-jdk18on</artifactId><version>1.80.2</version>
+      <groupId>org.bouncycastle</groupId><artifactId>bcprov-jdk18on</artifactId><version>1.87</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.1</version>
+      <groupId>org.bouncycastle</groupId><artifactId>bcutil-jdk18on</artifactId><version>1.87</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>2.25.1</version>
+      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.26.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>2.26.1</version>
     </dependency>
   </dependencies>
 </project>
