@@ -66,10 +66,10 @@ class Message:
     def sint(self, field: int, default: int = 0) -> int:
         return unzigzag(self.uints[field]) if field in self.uints else default
 
-    def messages(self, field: int) -> list[Message]:
+    def messages(self, field: int) -> list["Message"]:
         return [Message(data) for data in self.blobs[field]]
 
-    def checked(self) -> Message:
+    def checked(self) -> "Message":
         if self.sint(1) != 0:
             raise RuntimeError(f"error code {self.sint(1)}")
         return self
