@@ -10,11 +10,11 @@ TOOL = Path(__file__).resolve().parents[1] / "toolchain.sh"
 # The tool, its program, what it prints, a version that is too old, and two that suffice.
 VERSIONS = [
     ("cmake", "cmake", "cmake version {}", "4.3.9", "4.4.0", "4.10.1"),
-    ("python", "python3", "Python {}", "3.9.2", "3.14.0", "3.15.1"),
-    ("java", "javac", "javac {}", "17.0.15", "25", "25.0.3"),
+    ("python", "python3", "Python {}", "3.13.9", "3.14.0", "3.15.1"),
+    ("java", "javac", "javac {}", "24.0.2", "25", "25.0.3"),
     ("maven", "mvn", "Apache Maven {} (0123)", "3.9.16", "3.10.0", "4.0.0"),
-    ("node", "node", "v{}", "18.19.0", "26.0.0", "100.1.0"),
-    ("go", "go", "go version go{} linux/amd64", "1.19.8", "1.27", "1.27.5"),
+    ("node", "node", "v{}", "25.9.0", "26.0.0", "100.1.0"),
+    ("go", "go", "go version go{} linux/amd64", "1.26.3", "1.27", "1.27.5"),
 ]
 
 
