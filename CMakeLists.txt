@@ -193,7 +193,7 @@ if(STELE_BUILD_TESTS)
     include(CheckLinkerFlag)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         check_linker_flag(C -fuse-ld=gold STELE_HAS_GOLD)
-    elseif(NOT STELE_STATIC) # gold warns about the sanitizers of clang
+    elseif(NOT STELE_STATIC) # gold warns about the sanitizers of clang; deploy/dist reads the map of GNU ld
         check_linker_flag(C -fuse-ld=lld STELE_HAS_LLD)
         add_link_options($<$<BOOL:${STELE_HAS_LLD}>:-fuse-ld=lld>)
         if(STELE_HAS_LLD AND STELE_SANITIZE MATCHES address) # halves the time of several hundred links
