@@ -7,6 +7,8 @@
 
 #define SERIALIZED "?format=serialized"
 #define SERIALIZED_REFERENCE SERIALIZED "&deleted=true"
+#define USE_A_DESCRIPTOR                                                                                               \
+    "save it as schema.proto, run '" STELE_PROTOC_COMMAND "', and give stele --descriptor schema.desc"
 
 enum { ESCAPED_BYTES = 3 * STELE_SUBJECT_BYTES_MAX + 1, RESPONSES_BYTES_MAX = 16 << 20 };
 
@@ -57,12 +59,16 @@ static enum stele_err end(struct load *load, struct stele_error *error)
 /* Requests */
 
 /* The body is not quoted, because a proxy's may repeat the credentials. A 404 without one of the API's five-digit
- * codes comes from a wrong URL, and says nothing about the schema. */
+ * codes comes from a wrong URL, and says nothing about the schema. Apicurio 3.3 responds with 500 to every attempt to
+ * serialize some schemas, so waiting may not help. */
 static void explain(struct load *load, const char *path, int status, const struct stele_value *body)
 {
     const struct stele_value *code = stele_value_member(body, "error_code");
     if (status == 404 && code != NULL && strlen(code->text) == strlen("40403"))
         (void)stele_error_set(&load->error, STELE_NOT_FOUND, "the registry has no %.*s", (int)strcspn(path, "?"), path);
+    else if (status == 500 && strstr(path, SERIALIZED) != NULL)
+        (void)stele_error_set(&load->error, STELE_INVALID_CONFIG,
+                              "the registry failed to serialize a Protobuf schema (status 500); " USE_A_DESCRIPTOR);
     else
         (void)stele_error_set(&load->error, STELE_INVALID_CONFIG,
                               "the registry responded to %.200s with status %d and no schema; %s", path, status,
@@ -240,10 +246,8 @@ static bool add_schema(struct load *load, const struct stele_value *body, const 
     stele_conv_reset(&load->conv);
     if (stele_scan_base64(&load->conv, text))
         return stele_pb_add_file(&load->conv, &schema->protobuf, load->conv.bytes, load->conv.count);
-    (void)stele_error_set(
-        &load->error, STELE_INVALID_CONFIG,
-        "the registry has this Protobuf schema only as text; save it as schema.proto, run '" STELE_PROTOC_COMMAND
-        "', and give stele --descriptor schema.desc");
+    (void)stele_error_set(&load->error, STELE_INVALID_CONFIG,
+                          "the registry has this Protobuf schema only as text; " USE_A_DESCRIPTOR);
     return false;
 }
 

@@ -89,6 +89,20 @@ def all_formats(cluster, url, prefix, card, settings, *options):
         exchange(cluster, url, f"{prefix}-{name}", *case, *options)
 
 
+def registered_as_text(cluster, url, directory):
+    """Java's serializer registers text. Apicurio 3.3 responds to format=serialized with 500, or with raw bytes."""
+    for topic, text in ("text-500", PROTO), ("text-raw", 'syntax = "proto3"; message Refund { bool whole = 1; }'):
+        SchemaRegistryClient({"url": url}).register_schema(topic, Schema(text, "PROTOBUF"))
+        compile_proto(directory, text)
+        cluster.create_topic(topic)
+        file = ("--descriptor", directory / "schema.desc")
+        cluster.stele("produce", topic, "--registry", url, "--subject", topic, *file, stdin='{"whole":true}')
+        refused = cluster.stele("consume", topic, "-e", "--decode", "--registry", url, check=False)
+        assert refused.returncode == 1 and "--descriptor schema.desc" in refused.stderr, refused
+        assert cluster.stele("consume", topic, "-e", *file).stdout == '{"whole":true}\n'
+        print(f"ok: {topic}", flush=True)
+
+
 def start_apicurio(cluster, directory):
     """By default it listens on every interface, and its settings name a public identity provider and localhost:9092."""
     with socket.socket() as probe:
@@ -152,6 +166,7 @@ def serializers(cluster):
             cluster.stele("produce", "guid-avro", "--registry", url, "--subject", "typo", check=False).returncode == 3
         )
         all_formats(cluster, url, "id", nested_card, {})
+        registered_as_text(cluster, url, Path(directory))
 
 
 os.environ["no_proxy"] = "127.0.0.1"

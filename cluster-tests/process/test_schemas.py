@@ -117,6 +117,12 @@ def registered_serialized(cluster, registry, directory):
         cluster.stele("produce", "carts", *at, "--subject", f"cart-{used}", stdin='{"o":{"orderId":"7"}}')
     assert cluster.stele("consume", "carts", "-e", "--decode", *at).stdout == '{"o":{"orderId":"7"}}\n' * 2
 
+    registry.fails_to_serialize = True
+    registry.add("only-text", PROTO, "PROTOBUF")
+    registry.add("cart-only-text", base64.b64encode(cart).decode(), "PROTOBUF", uses=("only-text",))
+    for subject in "only-text", "cart-only-text":
+        fails(cluster, 1, "and give stele --descriptor schema.desc", "produce", "carts", *at, "--subject", subject)
+
 
 def map_entries(cluster, registry, directory):
     proto = """syntax = "proto3"; message O { map<string, string> m = 1;

@@ -24,6 +24,7 @@ class Registry(ThreadingHTTPServer):
         self.failures: dict[str, int] = {}  # the status for a path
         self.next_failures: list[int] = []  # the statuses for the next requests
         self.responses: dict[str, tuple[int, object]] = {}  # the status and body for a path with its query
+        self.fails_to_serialize = False  # a schema that it has only as text, as Apicurio 3.3 does
         self.requests: list[str] = []
         self.responds = threading.Event()  # while it is clear, requests wait
         self.responds.set()
@@ -78,7 +79,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.respond(404, {"error_code": 40403 if path.startswith(("/schemas/", "/subjects/")) else 404})
         elif serialized and "format=serialized" in query:
             self.respond(200, {**row, "schema": base64.b64encode(serialized).decode()})
-        elif "format=serialized" in query and " " not in row["schema"]:  # It is serialized already.
+        elif "format=serialized" in query and (registry.fails_to_serialize or " " not in row["schema"]):  # or base64
             self.respond(500, {"error_code": 0})
         else:
             self.respond(200, row)
