@@ -12,7 +12,7 @@ from clusters import Cluster
 from harness import ROOT, TIMEOUT_S, BenchError, Result, run
 from workloads import Workload
 
-FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.3"
+FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.6"
 LOAD = ROOT / "build/bench-go/bench_franz"
 
 

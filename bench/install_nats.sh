@@ -2,7 +2,7 @@
 # Builds the pinned NATS server as DIRECTORY/nats-server, unless it is there:  install_nats.sh DIRECTORY
 # The source comes from the Go module proxy.
 set -euo pipefail
-version=v2.15.3
+version=v2.15.4
 mkdir -p "${1:?usage: install_nats.sh DIRECTORY}"
 cd "$1"
 [ "$(./nats-server --version 2>/dev/null)" != "nats-server: $version" ] || exit 0
