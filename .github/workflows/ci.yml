@@ -21,11 +21,11 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2 # for Python, Java and Node.js
+      - uses: mamba-org/setup-micromamba@v3 # for Python, Java and Node.js
       - run: make test
       - run: make test-full
 
@@ -40,12 +40,12 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2 # for Python, and the S3 server of test-dist
+      - uses: mamba-org/setup-micromamba@v3 # for Python, and the S3 server of test-dist
       - run: make test-dist dist-sources
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: build/dist
@@ -62,14 +62,14 @@ jobs:
       packages: write
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: dist
           path: build/dist
-      - uses: mamba-org/setup-micromamba@v2 # for Python
+      - uses: mamba-org/setup-micromamba@v3 # for Python
       - run: make publish
         env:
           GH_TOKEN: ${{ github.token }}
