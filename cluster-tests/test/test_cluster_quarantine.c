@@ -616,14 +616,19 @@ static void test_id_corrupted_under_an_open_log_is_restored(void **unused)
     end();
 }
 
+static void write_id_of_another_topic(int32_t node_id)
+{
+    const struct stele_uuid other = {{1, 2, 3, 4, 5, 6, 7, 8}};
+    assert_ok(stele_partition_metadata_write(sim_disk_vfs(server(node_id)->disk), dir, &other, true));
+}
+
 /* Otherwise the next start would take the replica for that other topic's. */
 static void test_id_of_another_topic_under_an_open_log_is_replaced(void **unused)
 {
-    const struct stele_uuid other = {{1, 2, 3, 4, 5, 6, 7, 8}};
     (void)unused;
     for (size_t replicas = 1; replicas <= 3; replicas += 2) {
         set_up(replicas);
-        assert_ok(stele_partition_metadata_write(sim_disk_vfs(server(leader)->disk), dir, &other, true));
+        write_id_of_another_topic(leader);
         cluster_nodes_run(&cluster, 30 * SECOND_US);
         expect_id();
         expect_healed(0);
@@ -731,6 +736,56 @@ static void count_stray(void *arg, const char *name)
     *(int *)arg += strstr(name, "-stray") != NULL;
 }
 
+static int strays_of(int32_t node_id)
+{
+    int count = 0;
+    sim_disk_peek_names(server(node_id)->disk, "a", count_stray, &count);
+    return count;
+}
+
+/* Each round needs another name for the stray directory. */
+static void test_id_of_another_topic_beside_damage_needs_no_operator(void **unused)
+{
+    enum { CORRUPT_BATCH, LOST_SEGMENT, RESTART, SECOND_RESTART, ROUNDS };
+    (void)unused;
+    set_up(3);
+    for (int round = 0; round < ROUNDS; round++) {
+        if (round >= RESTART)
+            kill_node(victim, SIM_DEATH_KILL);
+        write_id_of_another_topic(victim);
+        if (round == CORRUPT_BATCH)
+            rot(victim, 2);
+        else if (round == LOST_SEGMENT)
+            unlink_file(victim, dir, "00000000000000000000.log");
+        else
+            cluster_nodes_start(&cluster);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        expect_healed(0);
+        assert_int_equal(strays_of(victim), round + 1);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+    }
+    end();
+}
+
+static void test_last_copy_with_the_id_of_another_topic_stays_in_place(void **unused)
+{
+    (void)unused;
+    for (size_t replicas = 1; replicas <= 2; replicas++) {
+        set_up(replicas);
+        if (replicas > 1) {
+            kill_node(victim, SIM_DEATH_KILL);
+            cluster_nodes_run(&cluster, CHECKPOINT_US);
+        }
+        write_id_of_another_topic(leader);
+        unlink_file(leader, dir, "00000000000000000000.log");
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        assert_true(is_leaderless(&cluster));
+        assert_int_equal(strays_of(leader), 0);
+        cluster_nodes_start(&cluster);
+        end();
+    }
+}
+
 static void recreate_topic(void)
 {
     const int32_t ids[] = {1, 2, 3};
@@ -764,7 +819,6 @@ static void test_corrupt_id_of_a_topic_that_was_recreated_twice(void **unused)
 
 static void test_directory_of_an_unknown_topic_makes_room(void **unused)
 {
-    int stray_count = 0;
     (void)unused;
     set_up(3);
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.ms", "1"));
@@ -778,8 +832,7 @@ static void test_directory_of_an_unknown_topic_makes_room(void **unused)
     assert_int_equal(stele_log_end_offset(replica(victim)->log), 0);
     restart(victim, SIM_DEATH_KILL);
     cluster_nodes_until(&cluster, is_healed, "every replica is in the ISR");
-    sim_disk_peek_names(server(victim)->disk, "a", count_stray, &stray_count);
-    assert_int_equal(stray_count, 1);
+    assert_int_equal(strays_of(victim), 1);
     end();
 }
 
@@ -904,6 +957,8 @@ int main(void)
         cmocka_unit_test(test_manifest_does_not_vouch_for_unsynced_names),
         cmocka_unit_test(test_id_corrupted_under_an_open_log_is_restored),
         cmocka_unit_test(test_id_of_another_topic_under_an_open_log_is_replaced),
+        cmocka_unit_test(test_id_of_another_topic_beside_damage_needs_no_operator),
+        cmocka_unit_test(test_last_copy_with_the_id_of_another_topic_stays_in_place),
         cmocka_unit_test(test_slow_read_of_the_id_delays_no_produce),
         cmocka_unit_test(test_corrupt_id_without_a_manifest_is_recognised),
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),

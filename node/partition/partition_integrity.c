@@ -17,6 +17,7 @@ enum {
     GUARD_IMPORTED_EPOCH_IS_CHECKED = 3441,
     GUARD_UNRECORDED_TRUNCATION_IS_INCOMPLETE = 3462,
     GUARD_LOWERED_EPOCH_IS_CHECKED = 3463,
+    GUARD_FOREIGN_DIRECTORY_IS_REPLACED = 3467,
 };
 enum { CAUSE_BYTES = 160 };
 
@@ -228,4 +229,22 @@ enum stele_err stele_integrity_restore_directory(struct stele_partition *partiti
     if (err == STELE_NOT_FOUND || err == STELE_CORRUPT)
         err = env->vfs->ops->mkdir(env->vfs, partition->path);
     return err == STELE_OK || err == STELE_EXISTS ? stele_partition__sync_names(env->vfs, partition) : err;
+}
+
+/* Only the id may have changed, or all files may be another topic's. A start cannot tell either, and does the same. */
+enum stele_err stele_integrity_prepare_directory(struct stele_partition *partition, struct stele_env *env)
+{
+    const enum stele_err found = stele_integrity_restore_directory(partition, env);
+    if (found != STELE_INCONSISTENT_TOPIC_ID || !partition->opening.has_other_leader ||
+        !STELE_GUARD(GUARD_FOREIGN_DIRECTORY_IS_REPLACED))
+        return found;
+    const char *dir = stele_log_dirs_path(partition->shard->node->log_dirs, partition->dir);
+    partition->opening.has_lost_files = true; /* so that a retry comes here again */
+    const enum stele_err err = stele_log_dirs_vacate(env->vfs, dir, partition->path, partition->topic,
+                                                     partition->key.number, &partition->key.topic_id);
+    if (err != STELE_OK)
+        return err == STELE_NO_SPACE || err == STELE_NO_MEMORY ? err : found;
+    partition->opening.error.text[0] = 0;
+    stele_trace(env, STELE_TRACE_PARTITION_MARKED_STRAY, partition->topic, dir, partition->key.number, 0, 0);
+    return stele_integrity_restore_directory(partition, env);
 }

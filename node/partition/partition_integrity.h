@@ -26,5 +26,9 @@ void stele_integrity_note_lost_files(struct stele_partition *partition);
  * Errors: those of the vfs; INCONSISTENT_TOPIC_ID (the directory now belongs to another topic). */
 STELE_MUST_CHECK enum stele_err stele_integrity_restore_directory(struct stele_partition *partition,
                                                                   struct stele_env *env);
+/** The same before the log is opened. If another node leads the partition, another topic's directory is first renamed
+ * to *-stray. */
+STELE_MUST_CHECK enum stele_err stele_integrity_prepare_directory(struct stele_partition *partition,
+                                                                  struct stele_env *env);
 
 #endif

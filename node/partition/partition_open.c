@@ -66,7 +66,7 @@ static void open_work(struct stele_job *job)
     enum stele_err err = partition->opening.is_unmade ? vfs->ops->mkdir(vfs, partition->path) : STELE_OK;
     partition->opening.error.text[0] = 0;
     if (partition->opening.has_lost_files || partition->opening.sets_aside)
-        err = stele_integrity_restore_directory(partition, job->env);
+        err = stele_integrity_prepare_directory(partition, job->env);
     if (err == STELE_OK && partition->opening.sets_aside)
         err = stele_set_aside_run(job->env, partition->path, &partition->open.owner, &partition->opening.aside);
     partition->open.is_suspect = partition->open.is_suspect && !(err == STELE_OK && partition->opening.sets_aside);
@@ -132,6 +132,7 @@ static void start_opening(struct stele_partition *partition)
     }
     partition->open.config = partition->config;
     partition->open.is_replicated = partition->replica.state.replicas.count - partition->replica.state.adding.count > 1;
+    partition->opening.has_other_leader = stele_quarantine_has_other_leader(partition);
     partition->open.unclean_epoch = partition->replica.state.unclean_epoch;
     partition->open.is_start_imported = partition->open.layout == NULL && !partition->open.expected.is_known;
     partition->open.must_exist = partition->open.must_exist && stele_integrity_is_relied_on(partition);

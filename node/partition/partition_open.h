@@ -18,6 +18,7 @@ struct stele_opening {
     bool has_lost_files;    /* the job restores its directory first */
     bool has_kept_cache;    /* of its setup, until the log is first used */
     bool has_lost_manifest; /* the same */
+    bool has_other_leader;  /* as the job was queued */
     bool sets_aside;        /* the job does, by `aside` */
     struct stele_set_aside aside;
 

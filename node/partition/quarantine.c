@@ -16,7 +16,7 @@ static bool is_named_leader(const struct stele_partition *partition)
     return partition->replica.state.leader_id == partition->shard->node->node_id;
 }
 
-static bool has_other_leader(const struct stele_partition *partition)
+bool stele_quarantine_has_other_leader(const struct stele_partition *partition)
 {
     return partition->replica.state.leader_id != STELE_NO_NODE && !is_named_leader(partition);
 }
@@ -24,7 +24,7 @@ static bool has_other_leader(const struct stele_partition *partition)
 /* Within one leader epoch, a fetch from before the quarantine could bring the replica back into the ISR. */
 static bool has_unfenced_fetches(const struct stele_partition *partition)
 {
-    return STELE_GUARD(38) && has_other_leader(partition) &&
+    return STELE_GUARD(38) && stele_quarantine_has_other_leader(partition) &&
            partition->replica.state.leader_epoch == partition->replica.leader_epoch;
 }
 
@@ -36,7 +36,8 @@ static bool must_wait(const struct stele_partition *partition)
 static bool may_set_aside(const struct stele_partition *partition)
 {
     return partition->state == STELE_PARTITION_QUARANTINED && stele_partition__has_hole(partition) &&
-           has_other_leader(partition) && !must_wait(partition) && !stele_integrity_is_relied_on(partition);
+           stele_quarantine_has_other_leader(partition) && !must_wait(partition) &&
+           !stele_integrity_is_relied_on(partition);
 }
 
 /* Telling the controller of a hole. It keeps the replica only if no other one is in sync. */

@@ -36,6 +36,7 @@ struct stele_quarantine {
 };
 
 void stele_quarantine_init(struct stele_partition *partition);
+bool stele_quarantine_has_other_leader(const struct stele_partition *partition);
 /** Applies the rule after the log or the metadata has changed. */
 void stele_quarantine_look(struct stele_partition *partition);
 enum stele_quarantine_exit {

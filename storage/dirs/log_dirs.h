@@ -109,6 +109,11 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs_condemn(struct stele_log_dirs *di
 /** The same with -stray, as in Kafka. No start opens or deletes such a directory. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_mark_stray(struct stele_log_dirs *dirs, int dir, const char *topic,
                                                           int32_t partition, const struct stele_uuid *topic_id);
+/** The same for the directory `path` of a replica that stays in the log directory `dir`, and so still counts. Any job
+ * may call it. Errors: those of the vfs's rename, TOO_LARGE. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs_vacate(struct stele_vfs *vfs, const char *dir, const char *path,
+                                                      const char *topic, int32_t partition,
+                                                      const struct stele_uuid *topic_id);
 STELE_MUST_CHECK enum stele_err stele_log_dirs_sync(struct stele_log_dirs *dirs, int dir);
 /** Deletes what condemn renamed; `dir` is the path of the log directory, and `env` that of the job. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_delete(struct stele_env *env, const char *dir, const char *topic,

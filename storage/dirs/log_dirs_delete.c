@@ -4,10 +4,13 @@
  * A checkpoint names partitions without their ids. What one says of a partition that is gone would be believed of the
  * next one of that name, whose log it would find damaged. */
 #include "base/arena.h"
+#include "base/guard.h"
 #include "storage/dirs/log_dirs_struct.h"
 
 #include <stdio.h>
 #include <string.h>
+
+enum { GUARD_STRAY_NAME_IS_UNUSED = 3468 };
 
 static struct stele_vfs *vfs_of(const struct stele_log_dirs *dirs)
 {
@@ -141,10 +144,37 @@ enum stele_err stele_log_dirs_condemn(struct stele_log_dirs *dirs, int at, const
     return mark_live(dirs, at, topic, partition, topic_id, "delete");
 }
 
+/* Changes the id's last byte until no earlier stray directory has the name, or all are tried. */
+static enum stele_err choose_stray_name(struct stele_vfs *vfs, const char *dir, const char *topic, int32_t partition,
+                                        struct stele_uuid *id, char out_path[STELE_PATH_BYTES])
+{
+    for (int tries = 0;; tries++, id->bytes[sizeof(id->bytes) - 1]++) {
+        char hex[HEX_BYTES];
+        struct stele_stat stat;
+        hex_of(id, hex);
+        const enum stele_err err = marked_path(dir, topic, partition, hex, "stray", out_path);
+        if (err != STELE_OK || tries == UINT8_MAX || !STELE_GUARD(GUARD_STRAY_NAME_IS_UNUSED) ||
+            vfs->ops->stat(vfs, out_path, &stat) != STELE_OK)
+            return err;
+    }
+}
+
 enum stele_err stele_log_dirs_mark_stray(struct stele_log_dirs *dirs, int at, const char *topic, int32_t partition,
                                          const struct stele_uuid *topic_id)
 {
-    return mark_live(dirs, at, topic, partition, topic_id, "stray");
+    char to[STELE_PATH_BYTES];
+    struct stele_uuid id = *topic_id;
+    const enum stele_err err = choose_stray_name(vfs_of(dirs), dirs->dirs[at].path, topic, partition, &id, to);
+    return err == STELE_OK ? mark_live(dirs, at, topic, partition, &id, "stray") : err;
+}
+
+enum stele_err stele_log_dirs_vacate(struct stele_vfs *vfs, const char *dir, const char *path, const char *topic,
+                                     int32_t partition, const struct stele_uuid *topic_id)
+{
+    char to[STELE_PATH_BYTES];
+    struct stele_uuid id = *topic_id;
+    const enum stele_err err = choose_stray_name(vfs, dir, topic, partition, &id, to);
+    return err == STELE_OK ? vfs->ops->rename(vfs, path, to) : err;
 }
 
 enum stele_err stele_log_dirs_sync(struct stele_log_dirs *dirs, int dir)
