@@ -8,7 +8,7 @@
 #   long     valgrind, debootstrap and dist
 #   hunt     dev, and clang with its sanitizers
 #   package  build, and debhelper for the Debian packages
-#   bench    test, and Go to build the NATS server
+#   bench    test, perf, and Go to build the NATS server
 #   compat   test, and what builds and runs the suites of Kafka clients
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
 #   image    what builds the static programs for this machine's architecture
@@ -50,7 +50,7 @@ full) want=("${full[@]}") ;;
 long) want=("${full[@]}" "${dist[@]}" valgrind debootstrap) ;;
 hunt) want=("${dev[@]}" "${sanitizers[@]}" git) ;;
 package) want=("${build[@]}" debhelper) ;;
-bench) want=("${test[@]}" tool:node tool:go) ;;
+bench) want=("${test[@]}" tool:node tool:go linux-perf) ;;
 compat) want=("${test[@]}" tool:node tool:go g++) ;;
 chaos) want=("${build[@]}" "${faults[@]}") ;;
 image) want=("${image[@]}") ;;
