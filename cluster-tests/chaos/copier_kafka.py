@@ -7,8 +7,10 @@ transactional id. SIGTERM ends it.
 import random
 import signal
 import sys
+import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import Future
 from functools import partial
 
 import confluent_kafka as kafka  # type: ignore
@@ -52,7 +54,7 @@ class Copier:
             ends = {each.partition(): each.offset() + 1 for each in messages}
             offsets = [kafka.TopicPartition(self.source, *end) for end in ends.items()]
             group = self.consumer.consumer_group_metadata()
-            repeat(partial(producer.send_offsets_to_transaction, offsets, group, CALL_S))
+            repeat(partial(unless_hung, partial(producer.send_offsets_to_transaction, offsets, group, CALL_S)))
             if self.rng.randrange(100) < self.abort_percent:
                 producer.flush(CALL_S)  # so that there is something to undo
                 repeat(lambda: producer.abort_transaction(CALL_S))
@@ -74,6 +76,27 @@ class Copier:
                 print(f"{time.monotonic():.3f} reading the offsets again after: {error}", flush=True)
                 time.sleep(ROUND_S)
         self.consumer.assign([kafka.TopicPartition(row.topic, row.partition, max(row.offset, 0)) for row in rows])
+
+
+def unless_hung(call: Callable[[], None]) -> None:
+    """Raises an error that is not retriable, and abandons the call, if it takes three times its timeout.
+
+    librdkafka 2.16 can wait for ever in send_offsets_to_transaction, without sending a request, once the group's
+    coordinator was missing from a Metadata response: https://github.com/confluentinc/librdkafka/issues/5511
+    """
+    outcome: Future[None] = Future()
+
+    def run() -> None:
+        try:
+            outcome.set_result(call())
+        except kafka.KafkaException as error:
+            outcome.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    try:
+        outcome.result(3 * CALL_S)
+    except TimeoutError:
+        raise kafka.KafkaException(kafka.KafkaError(kafka.KafkaError._TIMED_OUT, "the call hangs")) from None
 
 
 def repeat(call: Callable[[], None]) -> None:
