@@ -767,6 +767,32 @@ static void test_id_of_another_topic_beside_damage_needs_no_operator(void **unus
     end();
 }
 
+/* A full disk delays the rename. After any other error, the replica is offline until a restart. */
+static void test_failed_rename_to_stray_changes_nothing(void **unused)
+{
+    (void)unused;
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        set_up(3);
+        struct sim_disk *disk = server(victim)->disk;
+        sim_disk_break(disk, dir, SIM_DISK_BIT(SIM_DISK_RENAME), is_full ? STELE_NO_SPACE : STELE_IO, 0);
+        write_id_of_another_topic(victim);
+        rot(victim, 2);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        assert_true(is_victim_out(&cluster));
+        assert_null(replica(victim));
+        assert_int_equal(strays_of(victim), 0);
+        assert_int_equal(aside_of(victim), 0);
+        sim_disk_mend(disk, dir);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        assert_int_equal(is_victim_out(&cluster), !is_full);
+        if (!is_full)
+            restart(victim, SIM_DEATH_KILL);
+        expect_healed(0);
+        assert_int_equal(strays_of(victim), 1);
+        end();
+    }
+}
+
 static void test_last_copy_with_the_id_of_another_topic_stays_in_place(void **unused)
 {
     (void)unused;
@@ -958,6 +984,7 @@ int main(void)
         cmocka_unit_test(test_id_corrupted_under_an_open_log_is_restored),
         cmocka_unit_test(test_id_of_another_topic_under_an_open_log_is_replaced),
         cmocka_unit_test(test_id_of_another_topic_beside_damage_needs_no_operator),
+        cmocka_unit_test(test_failed_rename_to_stray_changes_nothing),
         cmocka_unit_test(test_last_copy_with_the_id_of_another_topic_stays_in_place),
         cmocka_unit_test(test_slow_read_of_the_id_delays_no_produce),
         cmocka_unit_test(test_corrupt_id_without_a_manifest_is_recognised),
