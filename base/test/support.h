@@ -13,6 +13,20 @@
 #include "base/env.h"
 #include "base/prng.h"
 
+/* A failed assertion ends the test, which cmocka 1.1's header does not tell the static analyzer. */
+#ifdef __clang_analyzer__
+static inline void stele_test_require(bool holds)
+{
+    if (!holds)
+        __builtin_trap();
+}
+
+#undef assert_true
+#undef assert_non_null
+#define assert_true(condition) stele_test_require(condition)
+#define assert_non_null(pointer) stele_test_require((pointer) != NULL)
+#endif
+
 /** Memory whose n-th call from now fails (1 = the next one); 0: none. `is_lasting`: all later ones too. */
 struct stele_test_mem {
     struct stele_mem mem;
