@@ -69,7 +69,10 @@ int main(int argc, char **argv)
         return 2;
     }
     double *cpu_s = mmap(NULL, sizeof(double[REPLICAS_MAX]), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    bench_require(cpu_s != MAP_FAILED, "mmap");
+    if (cpu_s == MAP_FAILED) {
+        perror("mmap");
+        return 1;
+    }
     memset(floor.batch, 'x', BATCH_BYTES);
     floor.crc = stele_crc32c(0, floor.batch, BATCH_BYTES);
     for (int replica = 0; replica < floor.replicas; replica++)

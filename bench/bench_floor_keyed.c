@@ -213,7 +213,10 @@ int main(int argc, char **argv)
     }
     keyed.dir = argv[1];
     double *cpu_s = mmap(NULL, sizeof(double[REPLICAS]), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    bench_require(cpu_s != MAP_FAILED, "mmap");
+    if (cpu_s == MAP_FAILED) {
+        perror("mmap");
+        return 1;
+    }
     connect_all(&keyed);
     for (int replica = 0; replica < REPLICAS; replica++) {
         const pid_t child = fork();

@@ -1,15 +1,12 @@
 /* cli/records/output.h with a pipe or a file in the place of standard output. */
+#include "base/test/support.h"
 #include "cli/records/output.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { PIPE_BYTES = 4096, RECORD_BYTES = 1000 };
 
@@ -24,6 +21,7 @@ static void start(struct fixture *fixture, int writer)
 {
     (void)fflush(stdout);
     fixture->saved = dup(STDOUT_FILENO);
+    assert_true(writer >= 0 && fixture->saved >= 0);
     assert_int_equal(dup2(writer, STDOUT_FILENO), STDOUT_FILENO);
     (void)close(writer);
     fixture->cli = (struct stele_cli){.output = "table"};

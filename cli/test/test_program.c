@@ -1,18 +1,15 @@
+#include "base/test/support.h"
 #include "cli/records/program.h"
 
 #include <errno.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static void assert_words(const char *command, const char *const *expected)
 {
@@ -125,6 +122,7 @@ static void test_a_failure_to_start_is_returned(void **state)
     struct stele_program program;
     const int fd = mkstemp(path);
     (void)state;
+    assert_true(fd >= 0);
     assert_int_equal(write(fd, "true\n", 5), 5); /* a shell could run it */
     assert_int_equal(fchmod(fd, S_IRWXU), 0);
     assert_int_equal(close(fd), 0);

@@ -123,7 +123,7 @@ static void on_progress(void *arg, const struct stele_mirror_verdict *so_far)
     }
 #define LIST_CALL(name, ...) {#name, call_##name},
 
-CALLS(DEFINE_CALL)
+CALLS(DEFINE_CALL) /* NOLINT(clang-analyzer-optin.core.EnumCastOutOfRange): the wrong arguments */
 
 static struct call {
     const char *name;

@@ -28,9 +28,11 @@ static struct stele_uuid create_topic(int number)
 static bool has_caught_up(struct cluster_nodes *nodes)
 {
     const struct sim_server *server = &nodes->nodes[others[1] - 1];
-    struct stele_list *all = server->state == SIM_SERVER_SERVING ? &server->node->context.partitions : NULL;
+    if (server->state != SIM_SERVER_SERVING)
+        return false;
+    struct stele_list *all = &server->node->context.partitions;
     int complete = 0;
-    for (struct stele_list *at = all != NULL ? all->next : NULL; at != all; at = at->next) {
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
         complete += it->log != NULL && stele_log_end_offset(it->log) == BATCHES;
     }

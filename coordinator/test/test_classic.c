@@ -69,7 +69,7 @@ static int teardown(void **state)
 /** The group's last record. Its strings last until the next step. */
 static struct stele_classic_value stored(void)
 {
-    struct stele_group_record record = {0};
+    struct stele_group_record record = {.type = STELE_GROUP_RECORD_UNKNOWN, .classic = {}};
     size_t i = machine->log_count;
     while (i > 0 && machine->log[i - 1].key[1] != STELE_GROUP_RECORD_CLASSIC)
         i--;

@@ -31,12 +31,14 @@ int real_node_start(void **state)
     if (node == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         (void)dup2(ends[1], STDOUT_FILENO);
+        /* NOLINTNEXTLINE(clang-analyzer-optin.taint.GenericTaint): whoever runs the test chooses the program */
         execl(steled, steled, "--data", directory, "--listen", "127.0.0.1:0", "--set", "offsets.topic.num.partitions=1",
               "--set", "transaction.state.log.num.partitions=1", (char *)NULL);
         _exit(1);
     }
     close(ends[1]);
     FILE *output = fdopen(ends[0], "r");
+    assert_non_null(output);
     assert_int_equal(fscanf(output, "ready %63s", address), 1);
     (void)fclose(output);
     return 0;

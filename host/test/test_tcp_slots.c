@@ -108,6 +108,7 @@ static struct client *connect_to(int net, uint32_t host)
     int index = world.client_count;
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     world.clients[index].fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_true(world.clients[index].fd >= 0);
     assert_int_equal(bind(world.clients[index].fd, (const struct sockaddr *)(const void *)&from, sizeof(from)), 0);
     assert_int_equal(connect(world.clients[index].fd, (const struct sockaddr *)(const void *)&to, sizeof(to)), 0);
     for (int round = 0; round < ROUNDS_MAX && world.client_count == index; round++)

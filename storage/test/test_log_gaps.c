@@ -472,6 +472,7 @@ static bool crash_in_truncation(int64_t offset, int64_t at, uint64_t seed)
                  (int)seed, (int)stele_log_damaged(w->log, 0)->first_offset,
                  (int)stele_log_damaged(w->log, 0)->last_offset);
     assert_true(err == STELE_OK ? end == (offset < 0 ? 50 : offset) : end >= offset);
+    assert_true(0 <= start && start <= end && end < 64);
     assert_int_equal(world_offsets(w), (THIN | SPAN(28, 37)) & SPAN(start, end));
     assert_true(stele_log_compaction(w->log)->cleaned_offset <= (err == STELE_OK ? stele_max_i64(offset, 0) : end));
     assert_true(offset >= 0 || err != STELE_OK || stele_log_compaction(w->log)->gaps_below == 0);

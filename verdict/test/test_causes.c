@@ -59,6 +59,7 @@ static void test_what_cannot_be_told_is_unknown(void **state)
 {
     struct stele_group_tally tally = {.is_share = true};
     (void)state;
+    /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): a cause from a later release */
     assert_int_equal(stele_letters_judge((enum stele_letters_cause)15, &tally, true), STELE_LETTERS_UNCHECKED);
     for (int i = 0; i < 2; i++)
         stele_group_tally_add(&tally, &(struct stele_group_offset){.lag_records = INT64_MAX});
