@@ -28,6 +28,8 @@ public class RollingGroup {
 
     static class Member extends Thread implements ConsumerRebalanceListener {
         final KafkaConsumer<Integer, Integer> consumer;
+        // commitSync() without offsets leaves out a partition while the client validates its position at a new leader.
+        final Map<TopicPartition, OffsetAndMetadata> uncommitted = new HashMap<>();
         volatile boolean isStopping;
 
         Member(int number, String protocol) {
@@ -45,9 +47,12 @@ public class RollingGroup {
 
         public void run() {
             consumer.subscribe(List.of(topic), this);
-            while (!isStopping || isRebalancing())
-                for (var record : consumer.poll(Duration.ofMillis(100)))
+            while (!isStopping || isRebalancing()) {
+                var records = consumer.poll(Duration.ofMillis(100));
+                for (var record : records)
                     if (!read.add(record.value())) fail("record " + record.value() + " was read twice");
+                uncommitted.putAll(records.nextOffsets());
+            }
             consumer.close();
         }
 
@@ -72,10 +77,11 @@ public class RollingGroup {
 
         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
             try {
-                consumer.commitSync();
+                consumer.commitSync(uncommitted);
             } catch (KafkaException thrown) {
                 fail(thrown);
             }
+            uncommitted.clear();
             partitions.forEach(owners::remove);
         }
 
