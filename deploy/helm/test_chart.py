@@ -544,7 +544,8 @@ def main():
     assert os.environ.get("KUBECONFIG") == str(WORK.parent / "kubeconfig"), "run deploy/helm/test.sh"
     WORK.mkdir()
     os.chdir(WORK)
-    run(*NEW_CERTIFICATE, "-keyout", "ca.key", "-out", "ca.crt", "-days", 365, "-subj", "/CN=CA")
+    authority = ("-subj", "/CN=CA", "-addext", "keyUsage=critical,keyCertSign")
+    run(*NEW_CERTIFICATE, "-keyout", "ca.key", "-out", "ca.crt", "-days", 365, *authority)
     proxy = subprocess.Popen(["kubectl", "proxy"], stdout=subprocess.PIPE)  # ends with the namespaces
     assert b"Starting to serve" in proxy.stdout.readline()
     tests = {"values": test_values, "secure": test_secure, "growth": test_growth, "declared": test_declared}
