@@ -266,8 +266,7 @@ static void warm_and_retain(struct stele_partition *partition, int64_t start_off
     const struct stele_node_context *node = partition->shard->node;
     if (retention->warm_log_dir != NULL)
         return;
-    retention->warm_place = stele_log_place_of(partition->log, start_offset - 1);
-    retention->warm_place.is_at_start = true;
+    retention->warm_place = stele_log_place_before(partition->log, start_offset);
     retention->warm_log_dir = stele_log_dirs_path(node->log_dirs, partition->dir);
     /* In one lane, a hung disk takes only one thread. */
     retention->warm_job = (struct stele_job){.work = warm_work, .done = warm_done, .lane = &node->dirs[partition->dir]};

@@ -181,6 +181,26 @@ static void test_a_follower_raises_its_start_without_a_read(void **state)
     assert_int_equal(stele_log_deleted_records_end(w->log), 30);
 }
 
+/* Returns whether the log has a history file afterwards. */
+static bool warm(struct log_world *w, struct stele_log_place place)
+{
+    stele_log_place_warm(&w->test.env, ".", WORLD_DIR, &place);
+    return world_has(w, world_path(STELE_HISTORY_FILE));
+}
+
+static void test_a_job_creates_the_history_for_a_deletion(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 100);
+    world_stop(w);
+    world_delete(w, world_path(STELE_HISTORY_FILE));
+    world_open(w);
+    assert_false(warm(w, stele_log_place_of(w->log, 0)));
+    assert_false(warm(w, stele_log_place_before(w->log, world_base(w, 1) - 1)));
+    assert_true(warm(w, stele_log_place_before(w->log, world_base(w, 1))));
+    assert_int_equal(world_size(w, world_path(STELE_HISTORY_FILE)), 0);
+}
+
 /* -1: the first segment has no summary. */
 static int64_t stored_timestamp(struct log_world *w)
 {
@@ -234,6 +254,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_retention_stops_at_the_first_segment_that_stays, world_set_up,
                                         world_tear_down),
         cmocka_unit_test_setup_teardown(test_a_follower_raises_its_start_without_a_read, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_job_creates_the_history_for_a_deletion, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_summaries_after_a_rollback, world_set_up, world_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
