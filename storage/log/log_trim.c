@@ -23,6 +23,7 @@ enum {
     GUARD_FIRST_SEGMENT_GOES_LAST = 3407,
     GUARD_ACTIVE_SEGMENT_MAY_BE_CLEANED = 3446,
     GUARD_REPLAY_CHECKS_BASE_OFFSETS = 3464,
+    GUARD_DELETED_DAMAGE_IS_NO_GAP = 3470,
 };
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
@@ -69,7 +70,10 @@ void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers
                              int64_t offset)
 {
     const int64_t map_end = stele_producers_map_end(producers);
-    if (map_end < start_offset && offset > stele_max_i64(map_end, log->compaction.state.gaps_below))
+    if (map_end >= start_offset || offset <= map_end)
+        return;
+    if (offset > log->compaction.state.gaps_below ||
+        (stele_log_state_is_damaged(&log->state, map_end, offset) && STELE_GUARD(GUARD_DELETED_DAMAGE_IS_NO_GAP)))
         stele_producers_clear(producers, STELE_GUARD(1502) ? offset : map_end);
 }
 

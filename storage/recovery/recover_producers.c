@@ -3,6 +3,8 @@
 
 #include "base/guard.h"
 
+enum { GUARD_REPLAY_RECORDS_DELETED_DAMAGE = 3471 };
+
 static enum stele_err read_control(struct stele_recovery *rec, const struct stele_scanned *batch,
                                    struct stele_control *out_control)
 {
@@ -87,11 +89,14 @@ enum stele_err stele_recovery_drop_snapshot(struct stele_recovery *rec, int inde
                                 "a producer snapshot cannot be deleted");
 }
 
-static void note_skipped(struct stele_recovery *rec, const struct stele_segment *seg, int64_t pos)
+/* Nothing examines a deleted batch later, so that is recorded at once, for stele_log__pass_deleted. */
+static void note_skipped(struct stele_recovery *rec, const struct stele_replay_place *place, int64_t pos)
 {
+    if (place->next_offset < rec->start && STELE_GUARD(GUARD_REPLAY_RECORDS_DELETED_DAMAGE))
+        (void)stele_log_state_add_damage(&rec->log->state, place->next_offset, place->next_offset + 1);
     if (rec->skipped_pos >= 0)
         return;
-    rec->skipped_base = seg->base_offset;
+    rec->skipped_base = rec->log->segments[place->at]->base_offset;
     rec->skipped_pos = pos;
 }
 
@@ -113,14 +118,14 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
         err = stele_segment_scan_next(seg, &rec->scan, &batch);
         if (err == STELE_CORRUPT) {
             place.has_skipped = true;
-            note_skipped(rec, seg, rec->scan.pos);
+            note_skipped(rec, &place, rec->scan.pos);
             err = stele_scan_resync(&rec->scan, seg->base_offset);
             continue;
         }
         place.has_skipped |= err == STELE_OK && batch.pos != pos; /* known damage */
         if (err == STELE_OK && place.next_offset < target &&
             !stele_log__replay_advance(rec->log, &place, &batch.header)) {
-            note_skipped(rec, seg, batch.pos);
+            note_skipped(rec, &place, batch.pos);
             continue;
         }
         if (err != STELE_OK || batch.header.base_offset >= target)

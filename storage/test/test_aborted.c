@@ -535,6 +535,46 @@ static void a_corrupt_marker_that_the_cleaner_has_passed_blocks_nobody(void **st
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 7);
 }
 
+/* The cleaner has kept the transaction at 0, and its marker at 1. The next open finds both deleted. */
+static void corrupt_a_cleaned_marker(struct clean_world *c)
+{
+    clean_write(c, "3:a 3+ y x x z |");
+    assert_ok(clean_run(c));
+    assert_true(stele_log_compaction(c->w.log)->gaps_below > 3);
+    corrupt(&c->w, 0, 1);
+    c->w.open.log_start_offset = 3;
+}
+
+static void check_no_transaction_is_open(struct log_world *w)
+{
+    for (int life = 0; life < LIVES; life++) {
+        commit_all(w);
+        assert_int_equal(stele_log_last_stable_offset(w->log), stele_log_end_offset(w->log));
+        assert_int_equal(stele_log_damaged_count(w->log), 0);
+        go_down(w, (enum life)life);
+        come_up(w, (enum life)life);
+    }
+}
+
+static void test_a_scan_takes_no_corrupt_deleted_marker_for_a_gap(void **state)
+{
+    struct clean_world *c = *state;
+    corrupt_a_cleaned_marker(c);
+    world_reopen(&c->w, 0, 6);
+    check_no_transaction_is_open(&c->w);
+}
+
+static void test_a_replay_takes_no_corrupt_deleted_marker_for_a_gap(void **state)
+{
+    struct clean_world *c = *state;
+    corrupt_a_cleaned_marker(c);
+    world_stop(&c->w);
+    world_delete(&c->w, world_file(6, ".snapshot"));
+    c->w.open.log_start_offset = 3;
+    world_open(&c->w);
+    check_no_transaction_is_open(&c->w);
+}
+
 static void a_replica_begins_inside_a_transaction(void **state)
 {
     struct log_world *w = &((struct clean_world *)*state)->w;
@@ -792,6 +832,8 @@ int main(void)
         CASE(test_verify_accepts_a_tiered_log_that_restarted),
         CASE(a_corrupt_marker_that_the_cleaner_has_passed_blocks_nobody),
         CASE(a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner),
+        CASE(test_a_scan_takes_no_corrupt_deleted_marker_for_a_gap),
+        CASE(test_a_replay_takes_no_corrupt_deleted_marker_for_a_gap),
         CASE(a_replica_begins_inside_a_transaction),
         CASE(a_removed_marker_leaves_no_transaction_open),
         CASE(a_truncation_into_a_cleaned_segment_reopens_no_transaction),
