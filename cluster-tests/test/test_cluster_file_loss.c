@@ -65,12 +65,17 @@ static void lose(enum sim_file_loss loss)
     assert_true(sim_lose_files(server(victim)->disk, victim_dir, loss, backup));
 }
 
-static void stop_node(int32_t node_id)
+static void wait_until_down(int32_t node_id)
 {
-    sim_server_stop(server(node_id));
     for (int i = 0; i < 6000 && server(node_id)->state != SIM_SERVER_DOWN; i++)
         cluster_nodes_run(&cluster, 10000);
     assert_int_equal(server(node_id)->state, SIM_SERVER_DOWN);
+}
+
+static void stop_node(int32_t node_id)
+{
+    sim_server_stop(server(node_id));
+    wait_until_down(node_id);
 }
 
 static void kill_all(enum sim_death death)
@@ -351,6 +356,83 @@ static void test_fetches_before_the_loss_are_fenced(void **unused)
     cluster_nodes_until(&cluster, is_victim_open_again, "the follower has opened its log again");
     assert_true(replica(victim)->replica.state.leader_epoch > epoch);
     expect_restored();
+    tear_down();
+}
+
+static bool does_victim_know_it_is_out(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return !stele_node_set_has(&replica(victim)->replica.state.isr, victim);
+}
+
+static bool has_victim_dropped_its_log(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return replica(victim) == NULL;
+}
+
+static bool is_victim_elected(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return partition() != NULL && partition()->leader_id == victim;
+}
+
+static bool has_victim_resigned(struct cluster_nodes *nodes)
+{
+    assert_true(replica(victim) == NULL || replica(victim)->replica.role != STELE_REPLICA_LEADER);
+    return partition() != NULL && !is_victim_elected(nodes);
+}
+
+/* As the victim sent it before its loss. */
+static void deliver_delayed_fetch(void)
+{
+    const struct stele_registry *registry = &cluster_nodes_control(&cluster, controller)->active.registry;
+    const struct stele_fetch_partition at = {.topic_id = topic_id,
+                                             .fetch_offset = acknowledged,
+                                             .max_bytes = 1000,
+                                             .current_leader_epoch = partition()->leader_epoch,
+                                             .last_fetched_epoch = partition()->leader_epoch,
+                                             .known_high_watermark = -1,
+                                             .damaged_offset = -1,
+                                             .doubted_offset = -1};
+    const struct stele_request request = {
+        .header.api = STELE_API_FETCH,
+        .body.fetch = {.replica_id = victim,
+                       .replica_epoch = stele_registry_find(registry, victim)->node_epoch,
+                       .max_bytes = 1000,
+                       .partitions = &at,
+                       .partition_count = 1,
+                       .session_epoch = -1,
+                       .cluster_id = "",
+                       .rack = ""}};
+    cluster.group.role = STELE_ROLE_NODE;
+    assert_ok(cluster_nodes_ask(&cluster, others[0], &request)->body.fetch.results->err);
+    cluster.group.role = STELE_ROLE_CLIENT;
+}
+
+/* The victim is outside the ISR when it loses its last batch, which it does not know to be committed. It is back in the
+ * ISR, and elected, before its report arrives. */
+static void test_a_delayed_fetch_makes_no_incomplete_replica_lead(void **unused)
+{
+    (void)unused;
+    set_up(3, 1);
+    cut(victim, others[0], true);
+    assert_int_equal(stele_log_high_watermark(replica(victim)->log), acknowledged - BATCH_RECORDS);
+    cluster_nodes_until(&cluster, does_victim_know_it_is_out, "the victim has left the ISR");
+    cut(victim, controller, true);
+    lose(SIM_LOSS_LAST_HALVED);
+    cluster_nodes_until(&cluster, has_victim_dropped_its_log, "the victim has noticed its loss");
+    deliver_delayed_fetch();
+    cluster_nodes_until(&cluster, is_whole, "the fetch has brought the victim back into the ISR");
+    sim_server_stop(server(others[0]));
+    cluster_nodes_until(&cluster, is_victim_elected, "the leader has handed over");
+    cut(victim, controller, false);
+    cut(victim, others[0], false);
+    cluster_nodes_until(&cluster, has_victim_resigned, "the victim has resigned");
+    wait_until_down(others[0]);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_int_equal(refused_truncations, 0);
     tear_down();
 }
 
@@ -1054,6 +1136,7 @@ int main(void)
         cmocka_unit_test(test_last_leader_with_a_hole_leads_again),
         cmocka_unit_test(test_acknowledged_trim_survives_a_power_loss),
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
+        cmocka_unit_test(test_a_delayed_fetch_makes_no_incomplete_replica_lead),
         cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),
         cmocka_unit_test(test_diverged_follower_repairs_the_end_of_an_elected_log),

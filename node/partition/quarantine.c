@@ -4,6 +4,7 @@
 #include "node/partition/partition_integrity.h"
 #include "replication/guard.h"
 
+enum { GUARD_STAYS_INCOMPLETE_UNTIL_FENCED = 3472 };
 enum { RETRY_MS = 500, CALL_TIMEOUT_MS = 2000 };
 
 struct query {
@@ -244,7 +245,8 @@ void stele_quarantine_look(struct stele_partition *partition)
     if (partition->state != STELE_PARTITION_OPEN && partition->state != STELE_PARTITION_QUARANTINED)
         return;
     update_is_damaged(partition);
-    quarantine->is_incomplete = quarantine->is_incomplete && stele_integrity_is_relied_on(partition);
+    const bool may_rejoin = has_unfenced_fetches(partition) && STELE_GUARD(GUARD_STAYS_INCOMPLETE_UNTIL_FENCED);
+    quarantine->is_incomplete = quarantine->is_incomplete && (stele_integrity_is_relied_on(partition) || may_rejoin);
     if (partition->state == STELE_PARTITION_OPEN && stele_partition__has_hole(partition) &&
         !is_named_leader(partition) && !stele_partition__is_held(partition) && STELE_GUARD(140)) {
         partition->open.written_end = stele_log_end_offset(partition->log);

@@ -21,7 +21,7 @@ struct stele_partition;
 
 struct stele_quarantine {
     bool is_damaged;        /* for metrics and the doctor: from the damage until the replica is back in the ISR */
-    bool is_incomplete;     /* until the metadata shows it outside the ISR and the ELR */
+    bool is_incomplete;     /* until the metadata shows it outside the ISR and the ELR, with its fetches fenced */
     bool distrusts_history; /* files were lost or rolled back, so what precedes the hole may be of another history */
     bool has_warned;        /* that the leader cannot help */
     int32_t covered_epoch;  /* the leader epoch whose leader was found to cover it; -1: none */
