@@ -212,8 +212,7 @@ bool stele_log__replay_advance(const struct stele_log *log, struct stele_replay_
                                const struct stele_batch_header *header);
 /** Call before a replay goes on at `offset`, with a batch or at its end. Batches below `start_offset` may be missing
  * without being damage. If the replay has passed over some, `producers` begins again at `offset`: it may lack their
- * sequences and markers. Where the cleaner may have left a gap, it has done so only if `log->state` has damage there.
- */
+ * sequences and markers. In a compacted range, offsets count as missing only if `log->state` has damage there. */
 void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers *producers, int64_t start_offset,
                              int64_t offset);
 /** Whether `producers`, the snapshot at `offset`, has an open transaction whose marker the cleaner may have removed. */
