@@ -220,17 +220,20 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
     return is_evident;
 }
 
-/* A quarantined replica counts: its log has been checked already. */
-static bool has_open_log(struct cluster_node *node, const struct cluster_topic *topic, int number)
+/* NULL: none. A quarantined replica counts: its log has been checked already. */
+static const struct stele_partition *open_replica(struct cluster_node *node, const struct cluster_topic *topic,
+                                                  int number)
 {
+    if (!cluster_node_lives(node))
+        return NULL;
     struct stele_list *all = &node->server.node->context.partitions;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
         if (it->key.number == number && stele_uuid_equal(&it->key.topic_id, &topic->id) &&
             (it->log != NULL || cluster_probe_holds_log_back(it)))
-            return true;
+            return it;
     }
-    return false;
+    return NULL;
 }
 
 /* Takes ownership. */
@@ -251,11 +254,15 @@ static bool is_beyond_limits(struct sim_disk *disk, const char *dir, enum sim_fi
     return loss == SIM_LOSS_OTHER_FILES && has_file(disk, dir, STELE_SYNC_FAILED_FILE);
 }
 
-/* The topic whose files are in `dir`. A node that lags still has there a deleted topic of the same name. */
+/* The topic whose files are in `dir`. A node that lags still has there a deleted topic of the same name. Under an
+ * open log, that topic's id is only an older copy of partition.metadata. */
 static struct cluster_topic *owner_of(struct cluster_node *node, struct cluster_topic *topic, int number,
                                       const char *dir)
 {
     struct cluster_book *book = &node->run->book;
+    const struct stele_partition *open = open_replica(node, topic, number);
+    if (open != NULL && strcmp(open->path, dir) == 0)
+        return topic;
     for (int i = 0; i < book->life_count; i++) {
         struct cluster_topic *life = &book->topics[i];
         if (life->first != topic->first || !life->is_gone)
@@ -273,7 +280,7 @@ void cluster_note_lost_files(struct cluster_node *node, struct cluster_topic *to
     if (!cluster_target_is_internal(topic)) {
         struct cluster_replica *replica = &node->replicas[topic - node->run->book.topics][number];
         struct cluster_partition *partition = &topic->partitions[number];
-        const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
+        const bool is_open = open_replica(node, topic, number) != NULL;
         replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
         partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
     }
@@ -300,7 +307,7 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
             continue;
         }
         struct cluster_topic *owner = run->strict != NULL ? owner_of(node, topic, number, dir) : topic;
-        const bool is_owner_open = cluster_node_lives(node) && has_open_log(node, owner, number);
+        const bool is_owner_open = open_replica(node, owner, number) != NULL;
         struct sim_disk *before = sim_disk_copy(node->server.disk);
         if (!sim_lose_files(node->server.disk, dir, loss, node->backup)) {
             sim_disk_free(before);
