@@ -67,6 +67,7 @@ stele_module(storage
         log/log_read.c
         log/log_slice.c
         log/log_recheck.c
+        log/log_replay.c
         log/log_retry.c
         log/log_scrub.c
         log/log_snapshot.c
@@ -168,6 +169,7 @@ stele_test(test/test_recover_point.c DEPS stele_log_world)
 stele_test(test/test_recover_state.c DEPS stele_log_world)
 stele_test(test/test_recover_table.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
+stele_test(test/test_replay.c DEPS stele_clean_world)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)
 stele_test(test/test_salvage.c DEPS stele_clean_world)

@@ -194,30 +194,6 @@ STELE_MUST_CHECK enum stele_err stele_log__check_snapshot(const struct stele_log
 /** stele_producers_load_file for the log's snapshot at `offset`, and then that check. */
 STELE_MUST_CHECK enum stele_err stele_log__load_snapshot(const struct stele_log *log, struct stele_producers *producers,
                                                          int64_t offset);
-/** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
-STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
-/** stele_producers_enter_epoch for a replayed batch, unless the epoch index shows that its epoch is corrupt. */
-void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
-                             const struct stele_batch_header *header);
-/** Where a replay of producers is within one segment. */
-struct stele_replay_place {
-    int at;               /* the segment */
-    int64_t start_offset; /* of the log; offsets below it may be missing */
-    int64_t next_offset;  /* after the last batch that was in its place */
-    bool has_skipped;     /* an invalid batch has followed that one */
-};
-/** Moves `place` past a batch with a valid CRC. False: its base offset, which no CRC covers, does not fit. The caller
- * skips it as it would a corrupt batch. */
-bool stele_log__replay_advance(const struct stele_log *log, struct stele_replay_place *place,
-                               const struct stele_batch_header *header);
-/** Call before a replay goes on at `offset`, with a batch or at its end. Batches below `start_offset` may be missing
- * without being damage. If the replay has passed over some, `producers` begins again at `offset`: it may lack their
- * sequences and markers. In a compacted range, offsets count as missing only if `log->state` has damage there. */
-void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers *producers, int64_t start_offset,
-                             int64_t offset);
-/** Whether `producers`, the snapshot at `offset`, has an open transaction whose marker the cleaner may have removed. */
-bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset,
-                                  int64_t start_offset);
 /** The first record of a whole control batch that has one. */
 STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
                                                         const struct stele_batch_header *header,

@@ -6,11 +6,11 @@
 #include "storage/files/deletion_mark.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_point_read.h"
+#include "storage/log/log_replay.h"
 #include "storage/log/log_struct.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_warm.h"
 #include "storage/log/retention.h"
-#include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 
 #include <stdio.h>
@@ -21,9 +21,6 @@ enum {
     GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002,
     GUARD_TRUNCATION_ENDS_LEASE = 3017,
     GUARD_FIRST_SEGMENT_GOES_LAST = 3407,
-    GUARD_ACTIVE_SEGMENT_MAY_BE_CLEANED = 3446,
-    GUARD_REPLAY_CHECKS_BASE_OFFSETS = 3464,
-    GUARD_DELETED_DAMAGE_IS_NO_GAP = 3470,
 };
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
@@ -46,131 +43,33 @@ static enum stele_err see_name(void *arg, const char *name)
     return stele_vfs_remove_in(search->log->env->vfs, search->log->dir, name);
 }
 
-void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
-                             const struct stele_batch_header *header)
+/* The state is wrong without the batch at `pos`, so that becomes damage. */
+static enum stele_err examine_skipped(void *arg, int at, int64_t pos)
 {
-    if (!stele_epoch_cache_contradicts(&log->epochs, header->base_offset, header->partition_leader_epoch))
-        stele_producers_enter_epoch(producers, header->partition_leader_epoch);
+    const enum stele_err err = STELE_GUARD(265) ? stele_log__examine(arg, at, pos, pos) : STELE_OK;
+    return err == STELE_DAMAGED_RANGE ? STELE_OK : err;
 }
 
-bool stele_log__replay_advance(const struct stele_log *log, struct stele_replay_place *place,
-                               const struct stele_batch_header *header)
+/* The truncation has shortened the segment's sum. */
+static void sum_batch(struct stele_segment *seg, const struct stele_scanned *batch)
 {
-    const int64_t gaps_below = stele_max_i64(log->compaction.state.gaps_below, place->start_offset);
-    const struct stele_batch_order order = {place->next_offset, place->has_skipped ? INT64_MAX : gaps_below, -1};
-    const int64_t bound = place->at + 1 < log->segment_count ? log->segments[place->at + 1]->base_offset : INT64_MAX;
-    place->has_skipped = (stele_batch_place(&order, header) != STELE_BATCH_FOLLOWS || header->base_offset >= bound) &&
-                         STELE_GUARD(GUARD_REPLAY_CHECKS_BASE_OFFSETS);
-    if (!place->has_skipped)
-        place->next_offset = stele_batch_last_offset(header) + 1;
-    return !place->has_skipped;
-}
-
-void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers *producers, int64_t start_offset,
-                             int64_t offset)
-{
-    const int64_t map_end = stele_producers_map_end(producers);
-    if (map_end >= start_offset || offset <= map_end)
-        return;
-    if (offset > log->compaction.state.gaps_below ||
-        (stele_log_state_is_damaged(&log->state, map_end, offset) && STELE_GUARD(GUARD_DELETED_DAMAGE_IS_NO_GAP)))
-        stele_producers_clear(producers, STELE_GUARD(1502) ? offset : map_end);
-}
-
-static enum stele_err apply_scanned(struct stele_log *log, const struct stele_scanned *batch)
-{
-    struct stele_control control;
-    struct stele_completed_txn txn;
-    bool has_control =
-        (batch->header.attributes & STELE_BATCH_CONTROL) != 0 && batch->header.record_count > 0 && batch->batch != NULL;
-    stele_log__pass_deleted(log, log->producers, log->log_start_offset, batch->header.base_offset);
-    stele_log__replay_epoch(log, log->producers, &batch->header);
-    enum stele_err err = stele_producers_reserve(log->producers, batch->header.producer_id, 1);
-    if (err == STELE_OK && has_control)
-        err = stele_log__read_control(log->env, batch->batch, &batch->header, &control);
-    if (err == STELE_OK)
-        (void)stele_producers_apply(log->producers, &batch->header, has_control ? &control : NULL, &txn);
-    return err;
-}
-
-/* The state is wrong without the batch at `pos`, so that becomes damage. If it is among deleted records, the open
- * transactions are too, and may have lost their markers with it. */
-static enum stele_err note_skipped(struct stele_log *log, int at, int64_t pos)
-{
-    const enum stele_err err = STELE_GUARD(265) ? stele_log__examine(log, at, pos, pos) : STELE_OK;
-    if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
-        return err;
-    if (stele_producers_map_end(log->producers) < log->log_start_offset)
-        stele_producers_clear(log->producers, log->log_start_offset);
-    return STELE_OK;
-}
-
-static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int at, int64_t pos, int64_t to)
-{
-    struct stele_segment *seg = log->segments[at];
-    struct stele_file *file = NULL;
-    struct stele_scanned batch;
-    struct stele_replay_place place = {.at = at,
-                                       .start_offset = log->log_start_offset,
-                                       .next_offset =
-                                           pos > 0 ? stele_producers_map_end(log->producers) : seg->base_offset};
-    enum stele_err err = stele_cached_file_pin(seg->file, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_scan_start(scan, file, pos, seg->bytes);
-    while (err == STELE_OK) {
-        err = stele_scan_next(scan, &batch);
-        if (err == STELE_CORRUPT) {
-            place.has_skipped = true;
-            err = note_skipped(log, at, scan->pos);
-            if (err == STELE_OK)
-                err = stele_scan_resync(scan, seg->base_offset);
-            continue;
-        }
-        if (err == STELE_OK && place.next_offset < to && !stele_log__replay_advance(log, &place, &batch.header)) {
-            err = note_skipped(log, at, batch.pos);
-            continue;
-        }
-        if (err != STELE_OK || batch.header.base_offset >= to)
-            break;
-        seg->last = stele_segment_last_of(batch.pos, &batch.header);
-        stele_segment_sum_batch(seg, batch.pos, &batch.header); /* the truncation has shortened the sum */
-        if (stele_batch_last_offset(&batch.header) >= stele_producers_map_end(log->producers))
-            err = apply_scanned(log, &batch);
-    }
-    stele_cached_file_unpin(seg->file);
-    return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
-}
-
-/* Below the log start offset, a marker may have been corrupt, and the cleaner has turned it into a legal gap. */
-bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset,
-                                  int64_t start_offset)
-{
-    const struct stele_compaction *state = &log->compaction.state;
-    const int64_t deleted_below = STELE_GUARD(870) ? stele_min_i64(start_offset, state->gaps_below) : 0;
-    /* A truncation or a repair can make a cleaned segment the active one. */
-    const int64_t cleaned_offset = STELE_GUARD(GUARD_ACTIVE_SEGMENT_MAY_BE_CLEANED) ? state->cleaned_offset : 0;
-    return STELE_GUARD(266) && offset < stele_max_i64(state->tombstone_horizon, deleted_below) &&
-           log->segment_count > 0 && offset < stele_max_i64(stele_log__active(log)->base_offset, cleaned_offset) &&
-           stele_producers_first_unstable(producers) >= 0;
+    seg->last = stele_segment_last_of(batch->pos, &batch->header);
+    stele_segment_sum_batch(seg, batch->pos, &batch->header);
 }
 
 /* A snapshot below the log start offset counts too: that offset may fall back after a crash. */
-static enum stele_err replay_from_snapshot(struct stele_log *log, struct stele_scan *scan, int64_t snapshot, int64_t to)
+static enum stele_err begin_at_snapshot(struct stele_log *log, int64_t snapshot)
 {
     int64_t from = log->segments[0]->base_offset;
     enum stele_err err = snapshot >= from ? stele_log__load_snapshot(log, log->producers, snapshot) : STELE_NOT_FOUND;
     if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_NOT_FOUND)
         return err;
-    if (err == STELE_OK && !stele_log__is_snapshot_stale(log, log->producers, snapshot, log->log_start_offset))
+    if (err == STELE_OK && !stele_replay_is_snapshot_stale(log, log->producers, snapshot, log->log_start_offset))
         from = snapshot;
     else
         stele_producers_clear(log->producers, from);
     stele_producers_resume_epoch(log->producers, stele_epoch_cache_epoch_at(&log->epochs, from - 1));
-    err = STELE_OK;
-    for (int at = stele_log__floor(log, from); at < log->segment_count && err == STELE_OK; at++)
-        err = replay(log, scan, at, 0, to);
-    return err;
+    return STELE_OK;
 }
 
 /* This runs on the event loop, often just after a start that has read nothing below the stored recovery point. */
@@ -184,17 +83,27 @@ static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
     log->last_snapshot = search.best;
     stele_scan_init(&scan, log->env->mem);
     const int64_t pos = stele_point_load_latest(log, &scan);
-    err = pos > 0 ? replay(log, &scan, log->segment_count - 1, pos, offset)
-                  : replay_from_snapshot(log, &scan, search.best, offset);
+    const struct stele_replay replay = {.log = log,
+                                        .producers = log->producers,
+                                        .scan = &scan,
+                                        .start_offset = log->log_start_offset,
+                                        .end_offset = offset,
+                                        .on_skipped = examine_skipped,
+                                        .on_batch = sum_batch,
+                                        .arg = log};
+    if (pos == 0)
+        err = begin_at_snapshot(log, search.best);
+    int at = pos > 0 ? log->segment_count - 1 : stele_log__floor(log, stele_producers_map_end(log->producers));
+    if (err == STELE_OK)
+        err = stele_replay_run(&replay, at, pos, &at);
     stele_scan_deinit(&scan);
-    stele_log__pass_deleted(log, log->producers, log->log_start_offset, offset);
-    stele_producers_set_map_end(log->producers, offset);
+    stele_producers_set_map_end(log->producers, offset); /* also after an error */
     stele_producers_on_high_watermark(log->producers, log->high_watermark);
     return err;
 }
 
 /* Outside the pool the replay limits itself, and does not evict the producers of other logs. */
-enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset)
+static enum stele_err rebuild_outside_pool(struct stele_log *log, int64_t offset)
 {
     struct stele_producer_pool *pool = stele_producers_leave(log->producers, log->log_start_offset);
     const enum stele_err err = rebuild_producers(log, offset);
@@ -514,7 +423,7 @@ static enum stele_err cut(struct stele_log *log, int64_t offset)
         kept++;
     }
     log->damaged_count = kept;
-    err = stele_log__rebuild_producers(log, offset);
+    err = rebuild_outside_pool(log, offset);
     if (err == STELE_OK)
         err = ends_in_gap ? stele_log_roll(log, STELE_REASON_GAP) : roll_behind_hole(log, offset, is_damaged);
     if (err == STELE_OK)

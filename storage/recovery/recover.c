@@ -386,7 +386,7 @@ static enum stele_err settle_offsets(struct stele_recovery *rec)
     log->has_new_names = !log->is_as_closed;
     if (!rec->is_clean) /* a killed process may have left some in the page cache */
         log->unsynced_snapshots_from = 0;
-    stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
+    stele_replay_pass_deleted(log, log->producers, rec->start, rec->end);
     stele_producers_resume_epoch(log->producers, stele_epoch_cache_latest(&log->epochs));
     stele_producers_on_log_start(log->producers, rec->start);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);
@@ -425,21 +425,6 @@ static enum stele_err settle_txns(struct stele_recovery *rec)
     return STELE_OK;
 }
 
-/* Producer state that has skipped a batch is wrong, so that batch must be known as damage. */
-static enum stele_err examine_skipped(struct stele_recovery *rec)
-{
-    struct stele_log *log = rec->log;
-    const int at = stele_log__floor(log, rec->skipped_base), known = log->damaged_count;
-    if (rec->skipped_pos < 0 || log->segments[at]->base_offset != rec->skipped_base || !STELE_GUARD(265))
-        return STELE_OK;
-    const enum stele_err err = stele_log__examine(log, at, rec->skipped_pos, rec->skipped_pos);
-    for (int i = known; i < log->damaged_count; i++) {
-        log->damaged[i].is_of_recovery = rec->report.found_damage = true;
-        log->is_as_closed = false;
-    }
-    return err == STELE_DAMAGED_RANGE ? STELE_OK : err;
-}
-
 /* What a scan has found counts before the manifest's summary. */
 static enum stele_err take_summaries(struct stele_recovery *rec)
 {
@@ -473,10 +458,11 @@ static void note_lost_journal(struct stele_log *log)
 static enum stele_err open_log(struct stele_recovery *rec)
 {
     typedef enum stele_err step(struct stele_recovery *);
-    static step *const steps[] = {
-        resync,         open_segments,   take_recorded, take_sums,      choose_first,
-        settle_sealed,  settle_tail,     settle_end,    settle_ranges,  store,
-        settle_offsets, examine_skipped, settle_txns,   take_summaries, stele_recovery_plan_point};
+    static step *const steps[] = {resync,      open_segments,  take_recorded,
+                                  take_sums,   choose_first,   settle_sealed,
+                                  settle_tail, settle_end,     settle_ranges,
+                                  store,       settle_offsets, stele_recovery_examine_skipped,
+                                  settle_txns, take_summaries, stele_recovery_plan_point};
     enum stele_err err = rec->open->is_new ? STELE_OK : stele_leftovers_settle(&rec->facts.files, rec->error);
     if (err != STELE_OK)
         return err;
@@ -505,7 +491,6 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
                             .is_first_open = !open->was_open},
                   .known = STELE_LOG_STATE_NONE},
         .damage_pos = -1,
-        .skipped_pos = -1,
         .last_epoch = -1,
     };
     stele_epoch_cache_init(&rec.epochs, open->env->mem);
@@ -516,6 +501,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
     stele_epoch_cache_deinit(&rec.epochs);
     stele_epoch_cache_deinit(&rec.epoch_file);
     stele_scan_deinit(&rec.scan);
+    stele_mem_free(open->env->mem, rec.skipped);
     stele_found_files_clear(&rec.facts.files);
     if (err != STELE_OK) {
         stele_log_free(rec.log);

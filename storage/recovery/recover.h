@@ -12,9 +12,14 @@
 
 #include "base/vfs_dir.h"
 #include "storage/files/point_file.h"
+#include "storage/log/log_replay.h"
 #include "storage/log/log_struct.h"
 #include "storage/recovery/recover_bounds.h"
 #include "storage/segment/scan.h"
+
+struct stele_skipped_batch {
+    int64_t segment_base, pos;
+};
 
 struct stele_recovery {
     struct stele_env *env;
@@ -34,12 +39,14 @@ struct stele_recovery {
     bool is_clean;          /* nothing contradicts a clean stop */
 
     /* What the batches have shown so far. */
-    int64_t end;                       /* after the last valid batch */
-    int64_t known_end;                 /* the same, valid batches behind damage in the last segment included */
-    int64_t damage_pos;                /* where the last segment ends in damage; -1: it does not */
-    int64_t skipped_base, skipped_pos; /* the first invalid batch that a replay of producers has met; pos -1: none */
-    int32_t last_epoch;                /* of the last batch; -1: not known */
-    bool is_mixed;                     /* STELE_RANGE_MIXED */
+    int64_t end;        /* after the last valid batch */
+    int64_t known_end;  /* the same, valid batches behind damage in the last segment included */
+    int64_t damage_pos; /* where the last segment ends in damage; -1: it does not */
+    int32_t last_epoch; /* of the last batch; -1: not known */
+    bool is_mixed;      /* STELE_RANGE_MIXED */
+
+    struct stele_skipped_batch *skipped; /* the invalid batches that replays of producers have met */
+    size_t skipped_count, skipped_capacity;
 
     struct stele_epoch_cache epochs; /* what the batches below epochs_end must have */
     int64_t epochs_end;
@@ -173,12 +180,12 @@ void stele_recovery_settle_epochs(struct stele_recovery *rec);
 
 /* recover_producers.c */
 
-/** With `scan`, it also rebuilds that segment's transaction index. Further errors: CORRUPT (an invalid control record;
- * nothing was applied). */
-STELE_MUST_CHECK enum stele_err stele_recovery_apply_batch(struct stele_recovery *rec,
-                                                           struct stele_producers *producers,
-                                                           const struct stele_scanned *batch,
-                                                           struct stele_segment_scan *scan);
+/** Applies the batch to the scan's producers and to its segment's transaction index. Further errors: CORRUPT (an
+ * invalid control record; nothing was applied). */
+STELE_MUST_CHECK enum stele_err stele_recovery_apply_batch(struct stele_segment_scan *scan,
+                                                           const struct stele_scanned *batch);
+/** Once the log's offsets are settled: turns the batches that replays have skipped into damage. */
+STELE_MUST_CHECK enum stele_err stele_recovery_examine_skipped(struct stele_recovery *rec);
 /** Makes `producers` what it was when the log ended at `target`: the newest valid snapshot, and a replay. */
 STELE_MUST_CHECK enum stele_err stele_recovery_state_at(struct stele_recovery *rec, struct stele_producers *producers,
                                                         int64_t target);

@@ -122,7 +122,7 @@ static enum stele_err write_snapshot(struct stele_recovery *rec, int64_t base_of
     char name[STELE_SEGMENT_NAME_BYTES];
     /* After lost deleted batches, the producer state may have an open transaction whose marker was among them. */
     if (STELE_GUARD(GUARD_SNAPSHOT_AFTER_DELETED_HOLE))
-        stele_log__pass_deleted(rec->log, rec->log->producers, rec->start, base_offset);
+        stele_replay_pass_deleted(rec->log, rec->log->producers, rec->start, base_offset);
     const enum stele_err err = stele_log__write_snapshot(rec->log, base_offset);
     if (err != STELE_OK || base_offset >= rec->bounds.point || !STELE_GUARD(GUARD_REWRITTEN_SNAPSHOT_IS_SYNCED))
         return err;

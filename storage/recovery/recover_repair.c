@@ -204,7 +204,7 @@ enum stele_err stele_recovery_roll(struct stele_recovery *rec, const struct stel
     stele_trace(rec->env, STELE_TRACE_LOG_ROLLED, rec->open->name, stele_reason_text(reason), rec->end, 0, 0);
     stele_recovery_note(rec, row, STELE_HISTORY_ROLL, rec->end, last->bytes, reason);
     log->state.first_roll = stele_min_i64(log->state.first_roll, rec->end);
-    stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
+    stele_replay_pass_deleted(log, log->producers, rec->start, rec->end);
     err = stele_log__write_snapshot(log, rec->end);
     if (err == STELE_OK)
         stele_producers_set_map_end(log->producers, rec->end);

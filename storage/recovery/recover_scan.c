@@ -121,10 +121,8 @@ static enum stele_err take_batch(struct stele_segment_scan *scan, const struct s
                                           stele_max_i64(scan->skipped_end, stele_log__active(rec->log)->base_offset));
     if (err != STELE_OK)
         return err;
-    if (scan->producers != NULL) {
-        stele_producers_enter_epoch(scan->producers, header->partition_leader_epoch);
-        err = stele_recovery_apply_batch(rec, scan->producers, batch, scan);
-    }
+    if (scan->producers != NULL)
+        err = stele_recovery_apply_batch(scan, batch);
     if (err == STELE_OK && scan->producers != NULL)
         err = stele_segment_index_batch(scan->seg, &rec->log->config, batch->pos, batch->bytes, header);
     if (err == STELE_INVALID_ARGUMENT)

@@ -384,6 +384,15 @@ void world_flip(struct log_world *w, struct path path, int64_t pos)
     assert_ok(sim_disk_flip(w->disk, path.text, pos, 0x10));
 }
 
+void world_corrupt_batch(struct log_world *w, int at, int64_t offset)
+{
+    struct stele_segment *seg = stele_log_segment(w->log, at);
+    struct stele_batch_header header;
+    int64_t pos = 0;
+    assert_ok(stele_segment_find(seg, offset, &pos, &header));
+    world_flip(w, world_file(seg->base_offset, ".log"), pos + STELE_BATCH_HEADER_BYTES + 2);
+}
+
 void world_delete(struct log_world *w, struct path path)
 {
     assert_ok(world_vfs(w)->ops->unlink(world_vfs(w), path.text));

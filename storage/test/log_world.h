@@ -89,6 +89,8 @@ void world_write(struct log_world *w, struct path path, const void *bytes, size_
 void world_copy(struct log_world *w, struct path from, struct path to, int64_t to_pos);
 void world_resize(struct log_world *w, struct path path, int64_t bytes);
 void world_flip(struct log_world *w, struct path path, int64_t pos);
+/** Flips a bit in the records of the batch at `offset`, in segment `at` of the open log. */
+void world_corrupt_batch(struct log_world *w, int at, int64_t offset);
 /** Writes the state file as a deletion of the segments below `first_base` does before it begins. */
 void world_begin_deletion(struct log_world *w, int64_t first_base);
 void world_delete(struct log_world *w, struct path path);

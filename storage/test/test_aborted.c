@@ -263,15 +263,6 @@ static void the_scrubber_is_told_which_indexes_to_check(void **state)
     assert_int_equal(world_size(&c->w, world_file(MIDDLE, ".txnindex")), INDEX_BYTES);
 }
 
-static void corrupt(struct log_world *w, int at, int64_t offset)
-{
-    struct stele_segment *seg = stele_log_segment(w->log, at);
-    struct stele_batch_header header;
-    int64_t pos = 0;
-    assert_ok(stele_segment_find(seg, offset, &pos, &header));
-    world_flip(w, world_file(seg->base_offset, ".log"), pos + STELE_BATCH_HEADER_BYTES + 2);
-}
-
 /* Without the marker at 2, the commit at 4 would seem to end the transaction of offset 1. */
 static void records_before_a_corrupt_marker_are_withheld(void **state)
 {
@@ -280,7 +271,7 @@ static void records_before_a_corrupt_marker_are_withheld(void **state)
     bool ignored;
     clean_write(c, "x 3:a 3- 3:b 3+ 3:c 3-");
     commit_all(&c->w);
-    corrupt(&c->w, 0, 2);
+    world_corrupt_batch(&c->w, 0, 2);
     come_up(&c->w, CRASH);
     assert_false(is_aborted(&c->w, 0, 3));
     assert_int_equal(ask(&c->w, 1, 3, &ignored), STELE_DAMAGED_RANGE);
@@ -294,7 +285,7 @@ static void a_corrupt_first_batch_hides_no_abort(void **state)
 {
     struct clean_world *c = *state;
     clean_write(c, "3:a 3+ 3:b 3:c | 3-");
-    corrupt(&c->w, 0, 2);
+    world_corrupt_batch(&c->w, 0, 2);
     world_stop(&c->w);
     world_open(&c->w);
     assert_false(is_aborted(&c->w, 0, 3));
@@ -309,7 +300,7 @@ static void a_start_does_not_replay_past_corruption_unnoticed(void **state)
     clean_configure(c);
     clean_write(c, "x 3:a 3+ y 4:b z z z z | z");
     commit_all(&c->w);
-    corrupt(&c->w, 0, 3);
+    world_corrupt_batch(&c->w, 0, 3);
     world_stop(&c->w);
     world_delete(&c->w, world_file(9, ".snapshot"));
     world_delete(&c->w, world_file(10, ".snapshot"));
@@ -322,7 +313,7 @@ static void a_truncation_does_not_replay_past_corruption_unnoticed(void **state)
 {
     struct clean_world *c = *state;
     clean_write(c, "x 3:a 3+ y 4:b z 4+ z");
-    corrupt(&c->w, 0, 3);
+    world_corrupt_batch(&c->w, 0, 3);
     assert_ok(stele_log_truncate(c->w.log, 6));
     stele_log_set_high_watermark(c->w.log, 6);
     assert_int_equal(stele_log_damage_offset(c->w.log), 3);
@@ -431,7 +422,7 @@ static void a_corrupt_marker_among_deleted_records_blocks_nobody(void **state)
 {
     struct clean_world *c = *state;
     clean_write(c, "3:a 3+ x x x");
-    corrupt(&c->w, 0, 1);
+    world_corrupt_batch(&c->w, 0, 1);
     c->w.open.log_start_offset = 2;
     world_reopen(&c->w, 0, 5);
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 5);
@@ -502,7 +493,7 @@ static void a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner(voi
 {
     struct clean_world *c = *state;
     clean_write(c, "y 3:a 3+ x 4:b 4+ 4:b 4- x |");
-    corrupt(&c->w, 0, 2);
+    world_corrupt_batch(&c->w, 0, 2);
     world_stop(&c->w);
     c->w.open.log_start_offset = 4;
     world_open(&c->w);
@@ -526,7 +517,7 @@ static void a_corrupt_marker_that_the_cleaner_has_passed_blocks_nobody(void **st
     assert_ok(stele_log_set_start_offset(c->w.log, 5));
     assert_ok(stele_log_retain(c->w.log, &deleted));
     assert_int_equal(deleted, 1);
-    corrupt(&c->w, 0, 3);
+    world_corrupt_batch(&c->w, 0, 3);
     c->w.open.log_start_offset = 5;
     world_reopen(&c->w, 2, 7);
     commit_all(&c->w);
@@ -541,7 +532,7 @@ static void corrupt_a_cleaned_marker(struct clean_world *c)
     clean_write(c, "3:a 3+ y x x z |");
     assert_ok(clean_run(c));
     assert_true(stele_log_compaction(c->w.log)->gaps_below > 3);
-    corrupt(&c->w, 0, 1);
+    world_corrupt_batch(&c->w, 0, 1);
     c->w.open.log_start_offset = 3;
 }
 
