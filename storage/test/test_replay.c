@@ -128,6 +128,27 @@ static void test_a_truncation_takes_no_missing_deleted_segment_for_a_gap(void **
     check_no_transaction_is_open(&c->w);
 }
 
+/* A follower has skipped the offsets 3 and 4, which its leader had compacted away. */
+static void check_a_gap_between_deleted_segments(struct clean_world *c, replay_fn *replay)
+{
+    clean_write(c, "3:a 3+ y");
+    world_allow_gaps(&c->w, 5);
+    assert_ok(stele_log_skip_to(c->w.log, 5));
+    clean_write(c, "x z z z");
+    replay(&c->w, 6);
+    assert_int_equal(stele_producers_applied_from(stele_log_producers(c->w.log)), 0);
+}
+
+static void test_a_start_loses_no_producer_at_a_gap(void **state)
+{
+    check_a_gap_between_deleted_segments(*state, replay_by_start);
+}
+
+static void test_a_truncation_loses_no_producer_at_a_gap(void **state)
+{
+    check_a_gap_between_deleted_segments(*state, replay_by_truncation);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, clean_set_up, clean_tear_down)
 
 int main(void)
@@ -139,6 +160,8 @@ int main(void)
         CASE(test_a_truncation_applies_deleted_batches_after_a_corrupt_one),
         CASE(test_a_start_takes_no_missing_deleted_segment_for_a_gap),
         CASE(test_a_truncation_takes_no_missing_deleted_segment_for_a_gap),
+        CASE(test_a_start_loses_no_producer_at_a_gap),
+        CASE(test_a_truncation_loses_no_producer_at_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
