@@ -154,11 +154,12 @@ static void fill_segment(const struct stele_log *log, int at, struct stele_log_e
         .delete_at_ms = -1};
     if (!is_last && out->next_offset <= explain->recorded_offset)
         out->manifest_bytes = seg->sum.bytes;
+    const int64_t hidden_timestamp = stele_max_i64(seg->hidden_timestamp, stele_log__timestamp_after_damage(log, at));
     explain->judged[at] = (struct stele_retention_segment){
         .base_offset = seg->base_offset,
         .bytes = seg->bytes,
         .largest_timestamp =
-            stele_max_i64(out->largest_timestamp >= 0 ? out->largest_timestamp : seg->mtime_ms, seg->hidden_timestamp)};
+            stele_max_i64(out->largest_timestamp >= 0 ? out->largest_timestamp : seg->mtime_ms, hidden_timestamp)};
 }
 
 static void fill_deleted(const struct stele_log *log, struct stele_log_explain *explain)

@@ -178,6 +178,9 @@ enum stele_err stele_log__examine(struct stele_log *log, int at, int64_t from, i
 STELE_MUST_CHECK enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct stele_log_doubt *doubt);
 /** In a range that is known. */
 bool stele_log__is_damaged(const struct stele_log *log, int64_t offset);
+/** If segment `at` ends in damage: the largest timestamp of the next segment that is known to have one. Otherwise, or
+ * without such a segment, -1. The lost records count as that young, because a file's time may be of a wrong clock. */
+int64_t stele_log__timestamp_after_damage(const struct stele_log *log, int at);
 /** What a lookup ran into: memory and space come back, files that cannot be read do not (the log is FAILED). */
 enum stele_err stele_log__settle_read(struct stele_log *log, enum stele_err err);
 /** A slice of the range; an empty one of an empty range. */

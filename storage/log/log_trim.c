@@ -21,6 +21,7 @@ enum {
     GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002,
     GUARD_TRUNCATION_ENDS_LEASE = 3017,
     GUARD_FIRST_SEGMENT_GOES_LAST = 3407,
+    GUARD_DAMAGE_AGES_WITH_NEXT_SEGMENT = 3475,
 };
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
@@ -563,6 +564,35 @@ struct judgement {
     enum stele_reason *reasons;
 };
 
+static bool ends_in_damage(const struct stele_log *log, int at)
+{
+    return at + 1 < log->segment_count && stele_log__is_damaged(log, log->segments[at + 1]->base_offset - 1) &&
+           STELE_GUARD(GUARD_DAMAGE_AGES_WITH_NEXT_SEGMENT);
+}
+
+int64_t stele_log__timestamp_after_damage(const struct stele_log *log, int at)
+{
+    if (!ends_in_damage(log, at))
+        return -1;
+    while (++at < log->segment_count) {
+        if (log->segments[at]->is_max_known && log->segments[at]->max_timestamp >= 0)
+            return log->segments[at]->max_timestamp;
+    }
+    return -1;
+}
+
+/* What retention.ms compares for segment `at`. */
+static enum stele_err keep_timestamp(struct stele_log *log, int at, int64_t *out_timestamp)
+{
+    int64_t own = -1, ignored = -1;
+    enum stele_err err = stele_segment_keep_timestamp(log->segments[at], &own);
+    if (err == STELE_OK && ends_in_damage(log, at))
+        err = stele_segment_largest_timestamp(log->segments[at + 1], &ignored);
+    if (err == STELE_OK)
+        *out_timestamp = stele_max_i64(own, stele_log__timestamp_after_damage(log, at));
+    return err;
+}
+
 /* Only the segments that retention.ms decides on get their timestamps, up to the first that stays. */
 static enum stele_err summarize(struct stele_log *log, struct judgement *judgement)
 {
@@ -575,7 +605,7 @@ static enum stele_err summarize(struct stele_log *log, struct judgement *judgeme
         __builtin_sub_overflow(judgement->in.wall_ms, config->retention_ms, &oldest))
         return STELE_OK;
     for (int i = stele_retention_decide(&judgement->in, judgement->reasons); i < log->segment_count; i++) {
-        const enum stele_err err = stele_segment_keep_timestamp(log->segments[i], &out[i].largest_timestamp);
+        const enum stele_err err = keep_timestamp(log, i, &out[i].largest_timestamp);
         if (err != STELE_OK || out[i].largest_timestamp >= oldest)
             return err;
     }

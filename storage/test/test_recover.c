@@ -453,6 +453,46 @@ static void test_a_lost_segment_does_not_expire_with_the_one_before(void **state
     assert_true(deleted > 0);
 }
 
+/* The node's clock was behind when it wrote the files, so their times say nothing of the record at 5. */
+static void check_the_age_of_damage(struct log_world *w, bool loses_segment)
+{
+    enum { RETENTION_MS = 1000 };
+    int deleted = -1;
+    sim_disk_set_hooks(w->disk, &(struct sim_disk_hooks){.arg = w, .wall_ms = wall_ms_of});
+    w->test.wall_ms = 1;
+    w->open.config.retention_ms = RETENTION_MS;
+    world_fill(w, 3);
+    if (loses_segment)
+        assert_ok(stele_log_roll(w->log, STELE_REASON_SNAPSHOT));
+    world_append(w, 3, 0);
+    assert_ok(stele_log_roll(w->log, STELE_REASON_SNAPSHOT));
+    world_append(w, 3, 0);
+    assert_ok(stele_log_flush(w->log));
+    if (loses_segment)
+        world_delete(w, world_file(3, ".log"));
+    else
+        world_corrupt_batch(w, 0, 5);
+    world_reopen(w, 0, 9);
+    world_check_damaged(w, loses_segment ? 3 : 5, 5);
+    stele_log_set_high_watermark(w->log, 9);
+    w->test.wall_ms = WORLD_TIME + 5 + RETENTION_MS;
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_int_equal(deleted, 0);
+    w->test.wall_ms = WORLD_TIME + 9 + RETENTION_MS;
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_int_equal(deleted, 2);
+}
+
+static void test_a_lost_segment_does_not_expire_by_a_wrong_clock(void **state)
+{
+    check_the_age_of_damage(*state, true);
+}
+
+static void test_a_corrupt_last_batch_does_not_expire_by_a_wrong_clock(void **state)
+{
+    check_the_age_of_damage(*state, false);
+}
+
 /* A crash brings back `returned` of three deleted segments, and the first live segment may be lost. */
 static void lose_the_first_live_segment(int returned, bool is_lost)
 {
@@ -921,6 +961,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_deletion_is_no_sync, world_set_up, world_tear_down),
         cmocka_unit_test(test_deletion_then_a_loss_of_power),
         cmocka_unit_test(test_a_loss_behind_an_unfinished_deletion),
+        cmocka_unit_test_setup_teardown(test_a_lost_segment_does_not_expire_by_a_wrong_clock, world_set_up,
+                                        world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_corrupt_last_batch_does_not_expire_by_a_wrong_clock, world_set_up,
+                                        world_tear_down),
         cmocka_unit_test_setup_teardown(test_a_lost_segment_does_not_expire_with_the_one_before, world_set_up,
                                         world_tear_down),
         cmocka_unit_test_setup_teardown(test_a_lost_first_segment_without_its_rolls, world_set_up, world_tear_down),
