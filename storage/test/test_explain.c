@@ -218,6 +218,27 @@ static void test_older_stays(void **state)
     tell_end(&told);
 }
 
+static void test_lost_records_expire_with_the_next_segment(void **state)
+{
+    struct log_world *w = *state;
+    struct told told;
+    world_fill(w, 2);
+    for (int i = 0; i < 2; i++) {
+        assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
+        world_append(w, 2, 0);
+    }
+    assert_ok(stele_log_flush(w->log));
+    for (int64_t base_offset = 0; base_offset <= 4; base_offset += 2) /* as a wrong clock leaves them */
+        assert_ok(world_vfs(w)->ops->set_mtime(world_vfs(w), world_file(base_offset, ".log").text, 1));
+    world_delete(w, world_file(2, ".log"));
+    world_reopen(w, 0, 6);
+    w->test.wall_ms = WORLD_TIME;
+    configure(w, -1, 500, true);
+    tell(w, &told);
+    assert_int_equal(segment(&told, 0)->delete_at_ms, WORLD_TIME + 5 + 500);
+    tell_end(&told);
+}
+
 /* Drawn logs and limits: what the explanation says will go is what retention deletes; at the time that it names nothing
  * is deleted yet, and a millisecond later it is. */
 static void test_agrees_with_retention(void **state)
@@ -538,6 +559,7 @@ int main(void)
                                         world_tear_down),
         cmocka_unit_test_setup_teardown(test_sentences, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_older_stays, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_lost_records_expire_with_the_next_segment, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_agrees_with_retention, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_an_exceeded_limit_names_the_segment_settings, world_set_up,
                                         world_tear_down),
