@@ -149,6 +149,42 @@ static void test_a_truncation_loses_no_producer_at_a_gap(void **state)
     check_a_gap_between_deleted_segments(*state, replay_by_truncation);
 }
 
+/* Gives the marker at `offset`, in the first segment, a negative key version and a CRC that matches. */
+static void invalidate_marker(struct log_world *w, int64_t offset)
+{
+    enum { KEY_POS = STELE_BATCH_HEADER_BYTES + 5 };
+    struct stele_batch_header header;
+    uint8_t marker[STELE_MARKER_BYTES];
+    int64_t pos = 0;
+    assert_ok(stele_segment_find(stele_log_segment(w->log, 0), offset, &pos, &header));
+    stele_marker_encode(marker, header.producer_id, header.producer_epoch,
+                        &(struct stele_control){.type = STELE_CONTROL_COMMIT}, header.max_timestamp);
+    stele_put_i16(marker + KEY_POS, -1);
+    stele_batch_restamp_time(marker, sizeof(marker), header.attributes, header.max_timestamp);
+    world_write(w, world_file(0, ".log"), marker + STELE_BATCH_POS_CRC, sizeof(marker) - STELE_BATCH_POS_CRC,
+                pos + STELE_BATCH_POS_CRC);
+}
+
+/* Nobody knows how the transaction at 1 ended, so it stays open. The batches after its marker still count. */
+static void check_an_invalid_marker(struct clean_world *c, replay_fn *replay)
+{
+    clean_write(c, "x 3:a 3+ 4:b 4+ | z z");
+    invalidate_marker(&c->w, 2);
+    replay(&c->w, 0);
+    assert_true(stele_producers_has(stele_log_producers(c->w.log), 4));
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 1);
+}
+
+static void test_a_start_goes_on_after_an_invalid_marker(void **state)
+{
+    check_an_invalid_marker(*state, replay_by_start);
+}
+
+static void test_a_truncation_goes_on_after_an_invalid_marker(void **state)
+{
+    check_an_invalid_marker(*state, replay_by_truncation);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, clean_set_up, clean_tear_down)
 
 int main(void)
@@ -162,6 +198,8 @@ int main(void)
         CASE(test_a_truncation_takes_no_missing_deleted_segment_for_a_gap),
         CASE(test_a_start_loses_no_producer_at_a_gap),
         CASE(test_a_truncation_loses_no_producer_at_a_gap),
+        CASE(test_a_start_goes_on_after_an_invalid_marker),
+        CASE(test_a_truncation_goes_on_after_an_invalid_marker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
