@@ -4,6 +4,7 @@ Times are seconds of the machine's monotonic clock, which all processes share. A
 """
 
 import json
+import os
 import zlib
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -294,13 +295,14 @@ class Reader:
         self._position = 0
 
     def read(self) -> list[Event]:
-        """Returns the events that are new. An incomplete last line is left for the next call."""
+        """Returns the new events that were complete when the call began, so a faster writer cannot prolong it."""
         events = []
         with self._path.open("rb") as file:
+            end = file.seek(0, os.SEEK_END)
             file.seek(self._position)
             for line in file:
-                if not line.endswith(b"\n"):
-                    break  # Its rest may arrive meanwhile, and would be read as a line of its own.
+                if self._position + len(line) > end or not line.endswith(b"\n"):
+                    break
                 self._position += len(line)
                 fields = json.loads(line)
                 events.append(EVENT_TYPES[fields.pop("type")](**fields))

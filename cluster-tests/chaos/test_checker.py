@@ -14,6 +14,7 @@ import gaps
 import report
 import schedule
 from checker import check
+from harness import Failure
 from history import (
     Ack,
     Assign,
@@ -41,6 +42,7 @@ from history import (
     Topic,
     encode,
 )
+from workload import EVENTS, Workload
 
 # The compacted topic by offset: the key, the value's CRC, and whether compaction has left the record.
 KEYED = [("a", 10, False), ("b", 11, False), ("a", 12, True), ("b", None, False), ("c", 14, False), ("c", None, True)]
@@ -287,6 +289,40 @@ class History(unittest.TestCase):
         reader = Reader(Path("history"))
         with mock.patch.object(Path, "open", side_effect=[GrowsAtItsEnd(data[:-5]), io.BytesIO(data)]):
             self.assertEqual(reader.read() + reader.read(), correct())
+
+    def test_a_read_ends_although_the_writer_is_faster(self) -> None:
+        data = encode(correct())
+
+        class GrowsWithEachLine(io.BytesIO):
+            def __next__(self) -> bytes:
+                position = self.tell()
+                if self.seek(0, io.SEEK_END) < 5 * len(data):
+                    self.write(data)
+                self.seek(position)
+                return super().__next__()
+
+        reader = Reader(Path("history"))
+        with mock.patch.object(Path, "open", side_effect=[GrowsWithEachLine(data), io.BytesIO(3 * data)]):
+            self.assertEqual(reader.read(), correct())
+            self.assertEqual(reader.read(), 2 * correct())
+
+    def stall(self, read_s: float) -> str:
+        """Returns the error of a wait for a producer that gets no acknowledgement."""
+        workload = Workload(mock.Mock(), Path("clients"), seed=1, rate=1000, copiers=[])
+        with mock.patch.object(workload, "_start_client", return_value=mock.Mock(poll=lambda: None)):
+            workload.start_producer("native", EVENTS)
+        with (
+            mock.patch("time.monotonic", return_value=1000) as clock,
+            mock.patch("time.sleep"),
+            mock.patch.object(workload, "collect", lambda: clock.configure_mock(return_value=clock() + read_s)),
+            self.assertRaisesRegex(Failure, "no acknowledgement for native-events") as caught,
+        ):
+            workload.wait_for_progress(90)
+        return str(caught.exception)
+
+    def test_only_a_slow_read_is_blamed_on_the_rate(self) -> None:
+        self.assertIn("took 50 s, so lower --rate", self.stall(50))
+        self.assertNotIn("--rate", self.stall(1))
 
 
 class Schedule(unittest.TestCase):

@@ -37,6 +37,7 @@ from history import (
 
 LIBRARIES = ("native", "kafka")  # Each has a group of its own name.
 MEMBERS = 2
+SLOW_READ_SHARE = 1 / 3  # of a wait; a longer read of the histories may be why the wait failed
 
 
 @dataclass(frozen=True)
@@ -176,10 +177,15 @@ class Workload:
         since = time.monotonic()
 
         def has_progress() -> bool:
+            began = time.monotonic()
             self.collect()
+            reading = time.monotonic() - began
             stalled = [stream for stream, start in self._worked_since.items() if start < since]
             if stalled and not self.exited_clients():
-                raise Failure(f"no acknowledgement for {', '.join(stalled)}")
+                text = f"no acknowledgement for {', '.join(stalled)}"
+                if reading > timeout * SLOW_READ_SHARE:
+                    text += f"; one read of their histories took {reading:.0f} s, so lower --rate for this machine"
+                raise Failure(text)
             return True
 
         wait_for("the clients", has_progress, timeout)
