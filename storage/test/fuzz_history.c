@@ -14,7 +14,7 @@ struct told {
 static void tell(void *arg, const struct stele_history_event *event)
 {
     struct told *told = arg;
-    STELE_ASSERT((int)event->kind >= STELE_HISTORY_ROLL && event->kind <= STELE_HISTORY_REPAIR);
+    STELE_ASSERT((int)event->kind >= STELE_HISTORY_ROLL && event->kind <= STELE_HISTORY_CLEAN);
     STELE_ASSERT((int)event->reason >= 0 && event->reason < STELE_REASON_COUNT);
     STELE_ASSERT(stele_reason_text(event->reason) != NULL);
     told->count++;
