@@ -40,6 +40,7 @@ struct cluster_group_commit {
 /** The committed offset of a partition, as the newest coordinator has it. */
 struct cluster_group_offset {
     int64_t serial;       /* 0: none, or an automatic commit */
+    int64_t newest;       /* the highest serial number known to be in the coordinator's log */
     int64_t acknowledged; /* the highest serial number that must not be lost; 0: none */
     int64_t expired;      /* commits up to this one may have expired */
     /* Automatic commits have no serial number, so their offsets are compared. 0 and no offset count as the same. */
