@@ -51,6 +51,16 @@ struct cluster_group_offset {
     int64_t capacity;
 };
 
+/** Notes that the coordinator has commit `serial` (0: none), after a load or while it runs. Returns whether the commit
+ * is late: the running coordinator has just applied it, and its log already has a newer one. */
+static inline bool cluster_group_offset_note_serial(struct cluster_group_offset *offset, int64_t serial, bool is_load)
+{
+    const bool is_late = !is_load && serial > 0 && serial != offset->serial && serial < offset->newest;
+    offset->serial = serial;
+    offset->newest = stele_max_i64(is_load ? offset->acknowledged : offset->newest, serial);
+    return is_late;
+}
+
 struct cluster_groups {
     struct cluster_member members[CLUSTER_MEMBERS];
     struct cluster_classic *classic;

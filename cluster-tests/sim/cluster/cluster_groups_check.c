@@ -252,7 +252,6 @@ static void check_applied(struct cluster *run, const struct coord_group *group, 
                   commit->partition);
     commit->is_halted = cluster_metadata_of(&run->nodes[groups->node]) == NULL;
     commit->log_end = stele_min_i64(commit->log_end, groups->end_offset + 1);
-    commit->is_late |= serial < groups->offsets[commit->protocol][life][commit->partition].newest;
     if (commit->member_id[0] == 0 && groups->had_members[commit->protocol] && has_members(group))
         sim_world_fail(&run->world, "G2: commit %lld has no membership, and the group has members", (long long)serial);
     if (commit->member_id[0] == 0 || cluster_groups_are_confused(run))
@@ -293,8 +292,8 @@ static void check_offset(struct cluster *run, const struct stele_groups *machine
         check_applied(run, group, life, serial);
     if (!is_load && !is_stored && offset->serial > 0 && !has_members(group))
         offset->expired = groups->commit_count;
-    offset->serial = serial;
-    offset->newest = stele_max_i64(is_load ? offset->acknowledged : offset->newest, serial);
+    if (cluster_group_offset_note_serial(offset, serial, is_load))
+        groups->commits[serial].is_late = true;
     note_offset(offset, is_stored ? stored->value.offset : 0, is_load);
     check_kept(run, protocol, life, partition);
 }

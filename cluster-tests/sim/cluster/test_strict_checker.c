@@ -517,6 +517,27 @@ static void test_an_unseen_id_excuses_only_the_ids_of_static_members(void **unus
         assert_false(cluster_classic_snapshot_matches(&others[i], &known));
 }
 
+static void test_each_commit_applied_after_a_newer_one_is_late(void **unused)
+{
+    (void)unused;
+    struct cluster_group_offset offset = {0};
+    assert_false(cluster_group_offset_note_serial(&offset, 5, false));
+    assert_true(cluster_group_offset_note_serial(&offset, 3, false));
+    assert_true(cluster_group_offset_note_serial(&offset, 4, false));
+    assert_false(cluster_group_offset_note_serial(&offset, 0, false));
+    assert_false(cluster_group_offset_note_serial(&offset, 6, false));
+}
+
+static void test_a_commit_that_a_load_brings_back_is_not_late(void **unused)
+{
+    (void)unused;
+    struct cluster_group_offset offset = {.serial = 9, .newest = 9, .acknowledged = 5};
+    assert_false(cluster_group_offset_note_serial(&offset, 3, true));
+    assert_false(cluster_group_offset_note_serial(&offset, 3, false)); /* the same state, seen again */
+    assert_true(cluster_group_offset_note_serial(&offset, 4, false));
+    assert_false(cluster_group_offset_note_serial(&offset, 7, false)); /* the load may have dropped commit 9 */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -538,6 +559,8 @@ int main(void)
         cmocka_unit_test(test_the_ledger_believes_no_damaged_replica),
         cmocka_unit_test(test_compacted_replicas_have_the_same_committed_values),
         cmocka_unit_test(test_an_unseen_id_excuses_only_the_ids_of_static_members),
+        cmocka_unit_test(test_each_commit_applied_after_a_newer_one_is_late),
+        cmocka_unit_test(test_a_commit_that_a_load_brings_back_is_not_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
