@@ -8,7 +8,6 @@
 
 #include <string.h>
 
-enum { GUARD_NO_SNAPSHOT_AT_ZERO = 3429 };
 enum { FIRST_CAPACITY = 4 };
 
 enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_log **out_log)
@@ -182,57 +181,6 @@ void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_
     stele_log__note_event(log, &event);
 }
 
-static enum stele_err snapshot_path(const struct stele_log *log, int64_t offset, const char *suffix,
-                                    char out_path[STELE_PATH_BYTES])
-{
-    char name[STELE_SEGMENT_NAME_BYTES];
-    stele_segment_name(offset, suffix, name);
-    return stele_path_join(out_path, log->dir, name);
-}
-
-static enum stele_err write_file(struct stele_vfs *vfs, const char *path, const void *bytes, size_t count)
-{
-    struct stele_file *file = NULL;
-    enum stele_err err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE | STELE_OPEN_TRUNCATE, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_file_write(file, bytes, count, 0);
-    vfs->ops->close(file);
-    return err;
-}
-
-enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset)
-{
-    char path[STELE_PATH_BYTES];
-    uint8_t *bytes = NULL;
-    size_t count = 0;
-    if (offset == 0 && STELE_GUARD(GUARD_NO_SNAPSHOT_AT_ZERO)) /* recovery skips it, so a torn one would stay */
-        return STELE_OK;
-    enum stele_err err = snapshot_path(log, offset, ".snapshot", path);
-    if (err == STELE_OK)
-        err = stele_producers_snapshot(log->producers, &bytes, &count);
-    if (err != STELE_OK)
-        return err;
-    stele_log__touch(log);
-    log->unsynced_snapshots_from = stele_min_i64(log->unsynced_snapshots_from, offset);
-    err = write_file(log->env->vfs, path, bytes, count);
-    stele_mem_free(log->env->mem, bytes);
-    if (err == STELE_OK)
-        log->last_snapshot = stele_max_i64(log->last_snapshot, offset);
-    return err;
-}
-
-enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_offset)
-{
-    char path[STELE_PATH_BYTES], deleted[STELE_PATH_BYTES];
-    enum stele_err err = snapshot_path(log, base_offset, ".snapshot", path);
-    if (err == STELE_OK)
-        err = snapshot_path(log, base_offset, ".snapshot.deleted", deleted);
-    if (err == STELE_OK)
-        err = log->env->vfs->ops->rename(log->env->vfs, path, deleted);
-    return err == STELE_NOT_FOUND ? STELE_OK : err;
-}
-
 /* Renames may become durable in any order. Of segments deleted from the front a later one must not go for good while an
  * earlier one comes back: recovery would take the hole for a lost tail. So the new first base is synced first, and
  * recovery finishes the deletion. If even that finds no space, the disk must be freed all the same: `*out_one_by_one`.
@@ -259,7 +207,9 @@ enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
     bool one_by_one = false;
     stele_log__touch(log);
     const bool is_at_front = from == 0 && reasons[0] != STELE_REASON_TRUNCATED;
-    enum stele_err err = is_at_front ? record_first_base(log, log->segments[to]->base_offset, &one_by_one) : STELE_OK;
+    enum stele_err err = is_at_front ? stele_log__sync_first_snapshot(log, log->segments[to]->base_offset) : STELE_OK;
+    if (err == STELE_OK && is_at_front)
+        err = record_first_base(log, log->segments[to]->base_offset, &one_by_one);
     int dropped = 0;
     for (int i = from; i < to && err == STELE_OK; i++, dropped++) {
         struct stele_segment *seg = log->segments[i];

@@ -1,10 +1,100 @@
-/* Loading a producer snapshot. Kafka's format names no log, so a valid file can be of an earlier topic with the same
- * name, or of records that were truncated since. */
+/* The producer snapshots of a log.
+ *
+ * The snapshot at the first segment's base is the only record of the deleted batches. So it is synced before they go,
+ * and never overwritten in place. Recovery can rebuild any other.
+ *
+ * Kafka's format names no log, so a valid file can be of an earlier topic with the same name, or of records that were
+ * truncated since. */
 #include "base/guard.h"
+#include "base/vfs_dir.h"
 #include "storage/log/log_struct.h"
 #include "storage/segment/scan.h"
 
-enum { GUARD_SNAPSHOT_IS_OF_THIS_LOG = 3461 };
+#include <string.h>
+
+enum {
+    GUARD_NO_SNAPSHOT_AT_ZERO = 3429,
+    GUARD_SNAPSHOT_IS_OF_THIS_LOG = 3461,
+    GUARD_DELETION_SYNCS_SNAPSHOT = 3476,
+    GUARD_FIRST_SNAPSHOT_IS_REPLACED = 3477,
+};
+
+static enum stele_err snapshot_path(const struct stele_log *log, int64_t offset, const char *suffix,
+                                    char out_path[STELE_PATH_BYTES])
+{
+    char name[STELE_SEGMENT_NAME_BYTES];
+    stele_segment_name(offset, suffix, name);
+    return stele_path_join(out_path, log->dir, name);
+}
+
+static enum stele_err write_file(struct stele_vfs *vfs, const char *path, const void *bytes, size_t count)
+{
+    struct stele_file *file = NULL;
+    enum stele_err err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE | STELE_OPEN_TRUNCATE, &file);
+    if (err != STELE_OK)
+        return err;
+    err = stele_file_write(file, bytes, count, 0);
+    vfs->ops->close(file);
+    return err;
+}
+
+/* A replacement syncs twice on the event loop. It is rare, because the producer state at one offset seldom changes. */
+static enum stele_err replace_file(const struct stele_log *log, const char *path, const void *bytes, size_t count)
+{
+    struct stele_env *env = log->env;
+    uint8_t *old = NULL;
+    size_t old_count = 0;
+    const bool is_same =
+        stele_vfs_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, count, &old, &old_count) == STELE_OK &&
+        old_count == count && memcmp(old, bytes, count) == 0;
+    stele_mem_free(env->mem, old);
+    return is_same ? STELE_OK : stele_vfs_replace(env->vfs, log->dir, strrchr(path, '/') + 1, bytes, count);
+}
+
+enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset)
+{
+    char path[STELE_PATH_BYTES];
+    uint8_t *bytes = NULL;
+    size_t count = 0;
+    if (offset == 0 && STELE_GUARD(GUARD_NO_SNAPSHOT_AT_ZERO)) /* recovery skips it, so a torn one would stay */
+        return STELE_OK;
+    enum stele_err err = snapshot_path(log, offset, ".snapshot", path);
+    if (err == STELE_OK)
+        err = stele_producers_snapshot(log->producers, &bytes, &count);
+    if (err != STELE_OK)
+        return err;
+    stele_log__touch(log);
+    log->unsynced_snapshots_from = stele_min_i64(log->unsynced_snapshots_from, offset);
+    const bool is_first = offset == log->segments[0]->base_offset && STELE_GUARD(GUARD_FIRST_SNAPSHOT_IS_REPLACED);
+    err = is_first ? replace_file(log, path, bytes, count) : write_file(log->env->vfs, path, bytes, count);
+    stele_mem_free(log->env->mem, bytes);
+    if (err == STELE_OK)
+        log->last_snapshot = stele_max_i64(log->last_snapshot, offset);
+    return err;
+}
+
+enum stele_err stele_log__sync_first_snapshot(struct stele_log *log, int64_t first_base)
+{
+    char name[STELE_SEGMENT_NAME_BYTES];
+    if (first_base < log->unsynced_snapshots_from || !STELE_GUARD(GUARD_DELETION_SYNCS_SNAPSHOT))
+        return STELE_OK;
+    stele_segment_name(first_base, ".snapshot", name);
+    const enum stele_err err = stele_log__sync_name(log->env->vfs, log->dir, name);
+    if (err == STELE_OK || err == STELE_NOT_FOUND)
+        return STELE_OK;
+    return err == STELE_NO_MEMORY ? err : stele_log__fail(log, err, "a sync that failed");
+}
+
+enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_offset)
+{
+    char path[STELE_PATH_BYTES], deleted[STELE_PATH_BYTES];
+    enum stele_err err = snapshot_path(log, base_offset, ".snapshot", path);
+    if (err == STELE_OK)
+        err = snapshot_path(log, base_offset, ".snapshot.deleted", deleted);
+    if (err == STELE_OK)
+        err = log->env->vfs->ops->rename(log->env->vfs, path, deleted);
+    return err == STELE_NOT_FOUND ? STELE_OK : err;
+}
 
 static void keep_newest(void *arg, const struct stele_producer_entry *entry)
 {

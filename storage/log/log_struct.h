@@ -108,8 +108,11 @@ STELE_MUST_CHECK enum stele_err stele_log__add_damaged(struct stele_log *log, co
 void stele_log__raise_checkpoint_point(struct stele_log *log);
 /** Begins a flush that also syncs the snapshot at the log end offset and the directory (log_flush.c). */
 STELE_MUST_CHECK enum stele_err stele_log__begin_last_flush(struct stele_log *log, struct stele_log_flush **out_flush);
-/** Writes OFFSET.snapshot of the producer state as it is, without a sync. Offset 0 needs none. */
+/** Writes OFFSET.snapshot of the producer state as it is. The next flush syncs it. Offset 0 needs none. */
 STELE_MUST_CHECK enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset);
+/** Syncs the snapshot at `first_base`, if there is one, before the segments below it are deleted. No flush may be
+ * running. Errors: NO_MEMORY (no descriptor; try again later). Any other has failed the log. */
+STELE_MUST_CHECK enum stele_err stele_log__sync_first_snapshot(struct stele_log *log, int64_t first_base);
 
 struct stele_segment *stele_log__active(const struct stele_log *log);
 /** The last segment whose base is <= offset, or the first. */

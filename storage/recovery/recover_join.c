@@ -10,6 +10,7 @@ enum {
     GUARD_RECORDS_DELETED_HOLE = 3406,
     GUARD_SNAPSHOT_AFTER_DELETED_HOLE = 3431,
     GUARD_REWRITTEN_SNAPSHOT_IS_SYNCED = 3436,
+    GUARD_REBUILT_SNAPSHOT_IS_WRITTEN = 3478,
 };
 
 /* A truncation that did not become durable has left one of the two segments, and the newer epoch tells which. If they
@@ -131,6 +132,17 @@ static enum stele_err write_snapshot(struct stele_recovery *rec, int64_t base_of
     return stele_log__sync_name(rec->env->vfs, rec->open->dir, name);
 }
 
+/* Sets the producer state to that at the scan's first segment. If the snapshot there was torn or missing, it is written
+ * again, because retention may delete the batches that have just stood in for it. */
+static enum stele_err begin_producers(struct stele_recovery *rec, int64_t base_offset)
+{
+    enum stele_err err = stele_recovery_state_at(rec, rec->log->producers, base_offset);
+    if (err != STELE_OK || !rec->is_close_due || !STELE_GUARD(GUARD_REBUILT_SNAPSHOT_IS_WRITTEN))
+        return err;
+    err = write_snapshot(rec, base_offset);
+    return err == STELE_NO_SPACE ? STELE_OK : err; /* a full disk must not keep the log closed */
+}
+
 static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool *out_is_void)
 {
     struct stele_log *log = rec->log;
@@ -138,7 +150,7 @@ static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool 
     struct stele_stored_point point;
     enum stele_err err = stele_recovery_resume(rec, first, &point);
     if (err == STELE_OK && point.pos == 0)
-        err = stele_recovery_state_at(rec, log->producers, base_offset);
+        err = begin_producers(rec, base_offset);
     rec->report.resumed_offset = point.offset;
     stele_epoch_cache_truncate_from_end(&log->epochs, stele_max_i64(base_offset, rec->epochs_end));
     rec->last_epoch = first == 0 ? -1 : stele_epoch_cache_epoch_at(&log->epochs, base_offset - 1);
