@@ -2,6 +2,9 @@
 //   WordCount SERVERS STATE_DIRECTORY TOTAL
 // With exactly_once_v2 in place of TOTAL, it writes every count and never exits. While the file STATE_DIRECTORY.hold
 // exists, it stops in the middle of a transaction at a count that ends in 50, and prints "holding".
+//
+// With -Dreplace.threads=true, an error restarts the job's thread instead of ending the job. That is for a job on Kafka
+// brokers that are killed: their failover can outlast the transaction, and Kafka's error for that is fatal to Streams.
 import java.io.File;
 import java.util.*;
 import java.util.concurrent.*;
@@ -10,6 +13,7 @@ import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.*;
+import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
 public class WordCount {
@@ -32,7 +36,10 @@ public class WordCount {
             System.out.println("holding");
             while (hold.exists()) LockSupport.parkNanos(20_000_000);
         });
-        new KafkaStreams(builder.build(), config).start();
+        var streams = new KafkaStreams(builder.build(), config);
+        if (Boolean.getBoolean("replace.threads"))
+            streams.setUncaughtExceptionHandler(error -> StreamThreadExceptionResponse.REPLACE_THREAD);
+        streams.start();
     }
 
     static void countUpTo(Properties config, long last) throws Exception {

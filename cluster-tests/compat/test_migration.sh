@@ -15,13 +15,13 @@ start_load() { # SERVERS NAME
     "${load[@]}" "$1" "$2" >>"$work/written" 2>>"$work/load.errors" &
     started[LOAD]=$!
 }
-start_consumers() { # SERVERS STATE_DIRECTORY
+start_consumers() { # SERVERS STATE_DIRECTORY [JAVA_OPTION]
     "${java[@]}" org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$1" --group java --from-beginning \
         --include 'orders|payments' --isolation-level read_committed >>"$work/java" 2>>"$work/java.errors" &
     started[JAVA]=$!
     "${load[@]}" "$1" consume >>"$work/librdkafka" 2>>"$work/librdkafka.errors" &
     started[LIBRDKAFKA]=$!
-    "${java[@]}" "$here/WordCount.java" "$1" "$work/$2" exactly_once_v2 2>>"$work/streams.errors" &
+    "${java[@]}" "${@:3}" "$here/WordCount.java" "$1" "$work/$2" exactly_once_v2 2>>"$work/streams.errors" &
     started[STREAMS]=$!
 }
 stop() { # INDEX STATUS
@@ -65,7 +65,7 @@ eventually "${load[@]}" "$source" create 2>>"$work/create.errors"
 start_cluster offsets.topic.num.partitions=3 transaction.state.log.num.partitions=3
 touch "$work/written" "$work/java" "$work/librdkafka"
 start_load "$source" kafka
-start_consumers "$source" state1
+start_consumers "$source" state1 -Dreplace.threads=true
 await_more java
 await_more librdkafka
 eventually at_source has_counts 1

@@ -31,10 +31,10 @@ on_all() { for k in 1 2 3; do takeover "$@" --config "$KAFKA_NODES/node$k/server
 
 # Returns when the load, the group and the job have each made progress. An earlier load first shows that it goes on. The
 # new one gets new producer ids, and aborts the transaction that the earlier one has left open.
-run_applications() { # NAME
+run_applications() { # NAME [JAVA_OPTION]
     "${load[@]}" "$peers" consume >>"$work/librdkafka" 2>>"$work/librdkafka.errors" &
     started[LIBRDKAFKA]=$!
-    "${java[@]}" WordCount "$peers" "$KAFKA_NODES/state-$1" exactly_once_v2 2>>"$work/streams.errors" &
+    "${java[@]}" "${@:2}" WordCount "$peers" "$KAFKA_NODES/state-$1" exactly_once_v2 2>>"$work/streams.errors" &
     started[STREAMS]=$!
     [ -z "${started[LOAD]:-}" ] || { await_more written && stop $LOAD; }
     "${load[@]}" "$peers" "$1" >>"$work/written" 2>>"$work/load.errors" &
@@ -108,7 +108,7 @@ round_trip() { # VERSION
     await_brokers
     truncate -s 0 "$work"/{written,librdkafka,log1,log2,log3}
     "${load[@]}" "$peers" create 2>>"$work/create.errors" || die "cannot create the topics"
-    run_applications kafka
+    run_applications kafka -Dreplace.threads=true
     eventually is_compacted
     takeover plan "$KAFKA_NODES/node1/data"
     sed /^controlled.shutdown/d "$KAFKA_NODES/node1/server.properties" >"$work/for-stele.properties"
