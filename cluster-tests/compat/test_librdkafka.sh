@@ -41,6 +41,9 @@ fi
 
 install librdkafka
 start_cluster num.partitions=4 group.initial.rebalance.delay.ms=3000 # 0089 needs two members in the first generation
+# 0180 waits for the leader's connection to be idle for 5 s. With the default heartbeats, the client also closes the
+# coordinator's connection every 5 s, and then requests metadata, which can keep the leader's connection busy.
+"$stele" config set --group 0180-fetch-idle share.heartbeat.interval.ms=1000
 logs=$root/build/logs/librdkafka suite=$clients/librdkafka
 mkdir -p "$work/kafka/bin" "$logs"
 for tool in topics:Topic acls:Acl; do
